@@ -118,14 +118,15 @@ clippy:
 
 # The supervisor is the only crate whose code depends on the platform.
 cross-check:
-	$(UNLESS_PASSED) tools/arm64/cross.sh cargo check --quiet --manifest-path core/supervisor/Cargo.toml \
+	$(UNLESS_PASSED) tools/arm64/cross.sh cargo check --quiet --ignore-rust-version \
+		--manifest-path core/supervisor/Cargo.toml \
 		--lib --bins --test quick --test system --target aarch64-unknown-linux-gnu --target aarch64-apple-darwin
 
 # Reads every page again, because a change to one page can break the links of another.
 docs: $(VENV)/.extra-docs
 	$(BIN)/sphinx-build --quiet --fail-on-warning --fresh-env --conf-dir tools/manual --doctree-dir build/doctrees docs site
 
-# Builds dist/*.whl for this platform and every Python from 3.11 on.
+# Builds dist/*.whl for this platform and every Python from 3.14 on.
 wheel: $(VENV)/.built
 	$(BIN)/maturin build --release --interpreter $(BIN)/python --out dist
 

@@ -12,7 +12,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Ok(fs::write(library, [])?);
     }
     let status = Command::new(env::var("RUSTC")?)
-        .args([SOURCE, "--crate-name=voidstar", "--crate-type=cdylib", "--edition=2021", "-O"])
+        .args([SOURCE, "--crate-name=voidstar", "--crate-type=cdylib", "--edition=2024", "-O"])
         .args(["-Cpanic=abort", "-Cstrip=symbols", "-Ctarget-feature=-crt-static", "-Clink-arg=-nostdlib"])
         .args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")))
         .args(["--target", &env::var("TARGET")?, "-o"])

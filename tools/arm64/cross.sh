@@ -4,7 +4,7 @@
 # Usage: cross.sh COMMAND...
 set -eu
 TARGETS='aarch64-unknown-linux-gnu aarch64-apple-darwin'
-# A version for which conda-forge has both standard libraries.
+# A version for which conda-forge has both standard libraries. It trails the manifest, so pass --ignore-rust-version.
 CONDA_VERSION=1.94.0
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/splitbrain-arm64/rust
 

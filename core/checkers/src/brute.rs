@@ -54,10 +54,10 @@ pub fn is_possible(
             if is_done || earlier[i] & !done != 0 || later[i] & done != 0 {
                 continue;
             }
-            if let Some(next) = machine.step(state, op.action) {
-                if seen.insert((done | 1 << i, next)) {
-                    open.push((done | 1 << i, next));
-                }
+            if let Some(next) = machine.step(state, op.action)
+                && seen.insert((done | 1 << i, next))
+            {
+                open.push((done | 1 << i, next));
             }
         }
     }

@@ -116,11 +116,7 @@ pub fn phase_mark(events: &impl Events, phase: &str) -> Option<usize> {
 /// Formats the time of a row in milliseconds. Uses the event number instead if the history has no timestamps.
 pub fn moment(events: &impl Events, row: i64) -> String {
     let row = place(events, row);
-    if events.is_timed() {
-        milliseconds(events.time(row))
-    } else {
-        format!("event {}", events.index(row))
-    }
+    if events.is_timed() { milliseconds(events.time(row)) } else { format!("event {}", events.index(row)) }
 }
 
 /// Returns the time between two rows in nanoseconds. Counts events instead if the history has no timestamps.

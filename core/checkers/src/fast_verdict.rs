@@ -5,7 +5,7 @@
 //! verdict has no proof to confirm, so it relies on a single algorithm.
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::budget_sharing::{share_budget, Turn};
+use crate::budget_sharing::{Turn, share_budget};
 use crate::limits::Limits;
 use crate::parallel;
 

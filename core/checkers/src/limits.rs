@@ -39,11 +39,7 @@ impl Limits {
 
     /// Returns these limits, or linear ones if no time is left. Like a monitor, such a search works without a budget.
     pub fn or_linear(&self, ops: usize) -> Self {
-        if Instant::now() >= self.deadline {
-            self.linear(ops)
-        } else {
-            *self
-        }
+        if Instant::now() >= self.deadline { self.linear(ops) } else { *self }
     }
 
     /// Returns these limits with half of the remaining time, for work that can safely stop early.

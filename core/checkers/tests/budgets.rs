@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::budget_sharing::{share_budget, Turn};
+use crate::budget_sharing::{Turn, share_budget};
 use crate::limits::Limits;
 use crate::model::NEVER;
-use crate::register::{decide, Action, Decision, RegisterHistory, RegisterOp, Value};
+use crate::register::{Action, Decision, RegisterHistory, RegisterOp, Value, decide};
 use crate::search::Resource;
 use crate::tests::common::{Plain, Random};
 
@@ -61,11 +61,7 @@ fn shared(items: &[(u64, Turn)], sizes: &[usize], has_violation: bool) -> (Vec<O
     let search = |item: usize, limits: Limits| {
         longest.fetch_max(limits.steps, Ordering::Relaxed);
         let (steps, end) = items[item];
-        if limits.steps >= steps {
-            end
-        } else {
-            Turn::Unfinished
-        }
+        if limits.steps >= steps { end } else { Turn::Unfinished }
     };
     let limits = Limits::within(Duration::from_secs(600), 1 << 20);
     let answers = share_budget(sizes, limits, has_violation, |&turn| turn, &search);

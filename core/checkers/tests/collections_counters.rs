@@ -1,8 +1,8 @@
 //! Tests the counter checker against brute force, and the unique-ID and bank checkers against their definitions.
 
-use crate::collections::{check_bank, check_counter, check_unique_ids, Bank};
-use crate::tests::collections::{found, proof, table, Draft, Source};
-use crate::tests::common::{scaled, Random};
+use crate::collections::{Bank, check_bank, check_counter, check_unique_ids};
+use crate::tests::collections::{Draft, Source, found, proof, table};
+use crate::tests::common::{Random, scaled};
 
 fn random_counter(random: &mut Random, initial: i64) -> (Vec<Draft>, bool) {
     let mut source = Source::new(random);

@@ -1,8 +1,8 @@
 //! Tests the long fork, causal reverse and G2 checkers against their definitions.
 
 use crate::collections::{check_adya_g2, check_causal_reverse, check_long_fork};
-use crate::tests::collections::{found, list, proof, table, Draft, Source};
-use crate::tests::common::{scaled, scaled_by, Random};
+use crate::tests::collections::{Draft, Source, found, list, proof, table};
+use crate::tests::common::{Random, scaled, scaled_by};
 
 fn steps(text: &str) -> Vec<(bool, u64, Option<u64>)> {
     let inside = text.trim_start_matches("[[").trim_end_matches("]]");

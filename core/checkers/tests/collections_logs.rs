@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::collections::{check_log, CaughtUp, Finding, LogOptions, Report};
+use crate::collections::{CaughtUp, Finding, LogOptions, Report, check_log};
 use crate::events::Kind;
 use crate::limits::Limits;
-use crate::tests::collections::{counted, found, proof, table, Draft, Source};
+use crate::tests::collections::{Draft, Source, counted, found, proof, table};
 use crate::tests::common::table::Table;
-use crate::tests::common::{scaled_by, Random};
+use crate::tests::common::{Random, scaled_by};
 
 /// One thing done: key, offset and value.
 type At = (u64, Option<i64>, u64);

@@ -2,8 +2,8 @@
 
 use crate::collections::check_total_queue;
 use crate::events::Kind;
-use crate::tests::collections::{counted, found, proof, table, Draft, Source, NEVER};
-use crate::tests::common::{scaled, Random};
+use crate::tests::collections::{Draft, NEVER, Source, counted, found, proof, table};
+use crate::tests::common::{Random, scaled};
 
 fn random_queue(random: &mut Random) -> (Vec<Draft>, bool) {
     let mut source = Source::new(random);

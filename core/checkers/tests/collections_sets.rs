@@ -1,8 +1,8 @@
 //! Tests the set checkers against their definitions.
 
 use crate::collections::{check_set, check_set_full};
-use crate::tests::collections::{counted, found, list, proof, sample, table, Draft, Source, NEVER};
-use crate::tests::common::{scaled, scaled_by, Random};
+use crate::tests::collections::{Draft, NEVER, Source, counted, found, list, proof, sample, table};
+use crate::tests::common::{Random, scaled, scaled_by};
 
 const NEVER_ADDED: u64 = 9;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::limits::Limits;
 use crate::model::NEVER;
-use crate::register::{decide, Action, Decision, RegisterHistory, RegisterOp, Value};
-use crate::tests::common::{scaled, Plain, Random};
+use crate::register::{Action, Decision, RegisterHistory, RegisterOp, Value, decide};
+use crate::tests::common::{Plain, Random, scaled};
 
 const VALUES: u64 = 4;
 

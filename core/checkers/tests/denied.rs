@@ -6,7 +6,7 @@ use crate::events::Kind;
 use crate::limits::Limits;
 use crate::models::{Call, Model, Readable, Unreadable};
 use crate::monitors::Monitored;
-use crate::objects::{check, read, Finding};
+use crate::objects::{Finding, check, read};
 use crate::tests::common::table::Table;
 
 /// A counter that misleads searches: it says that two crashed additions in a row never help.
@@ -24,11 +24,7 @@ impl Model for Misleading {
     }
 
     fn step(&self, state: &i64, &(adds, number): &(bool, i64)) -> Option<i64> {
-        if adds {
-            Some(state + number)
-        } else {
-            (*state == number).then_some(*state)
-        }
+        if adds { Some(state + number) } else { (*state == number).then_some(*state) }
     }
 
     fn is_read_only(&self, op: &(bool, i64)) -> bool {

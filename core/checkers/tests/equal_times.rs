@@ -12,7 +12,7 @@ use crate::monitors::Monitored;
 use crate::objects::{self, Finding};
 use crate::register::{Decision, FailedCas, Reading, Registers};
 use crate::tests::common::table::Table;
-use crate::tests::common::{scaled, Random};
+use crate::tests::common::{Random, scaled};
 
 const CASES: u32 = 10_000;
 

@@ -9,10 +9,10 @@ use crate::limits::Limits;
 use crate::model::BEFORE;
 use crate::models::{Counter, Kv, MultiRegister, Permits, PriorityQueue, Queue, Set, Stack};
 use crate::monitors::Monitored;
-use crate::objects::{check, fast_verdict, read, read_after, Finding};
-use crate::tests::collections::{table, Draft, Source};
+use crate::objects::{Finding, check, fast_verdict, read, read_after};
+use crate::tests::collections::{Draft, Source, table};
 use crate::tests::common::objects::is_linearizable;
-use crate::tests::common::{scaled, Random};
+use crate::tests::common::{Random, scaled};
 
 const LIMITS: fn() -> Limits = || Limits::within(Duration::from_secs(60), 1 << 30);
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::limits::Limits;
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::models::{Call, PriorityQueue, Queue, Readable, Stack};
 use crate::objects::Object;
 use crate::search::Answer;
-use crate::tests::common::{scaled, Random};
+use crate::tests::common::{Random, scaled};
 
 const CLIENTS: usize = 8;
 const VALUES: u64 = 5;

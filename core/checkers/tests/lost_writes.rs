@@ -1,7 +1,7 @@
 //! Tests the detection of lost writes against the definition.
 
-use crate::register::{lost_writes, Action, LostWrite, RegisterHistory, RegisterOp, Value};
-use crate::tests::common::{random_history, scaled, Random, Shape};
+use crate::register::{Action, LostWrite, RegisterHistory, RegisterOp, Value, lost_writes};
+use crate::tests::common::{Random, Shape, random_history, scaled};
 
 /// Whether `shown_by` proves by itself that `write` left no trace.
 fn overlooks(history: &RegisterHistory, final_from: Option<u32>, write: &RegisterOp, shown_by: &RegisterOp) -> bool {

@@ -11,8 +11,8 @@ use crate::models::{
 use crate::monitors::Monitored;
 use crate::objects::fast_verdict;
 use crate::search::Answer;
-use crate::tests::common::objects::{is_linearizable, random_object, Asked};
-use crate::tests::common::{scaled, Random};
+use crate::tests::common::objects::{Asked, is_linearizable, random_object};
+use crate::tests::common::{Random, scaled};
 
 /// Histories of one type: a request, the answer in a state, and the operation that the two make.
 fn differ<M: Monitored + Clone + Send>(
@@ -76,11 +76,7 @@ fn mutexes_and_semaphores() {
 #[test]
 fn queues() {
     let ask = |random: &mut Random| {
-        if random.chance(55) {
-            ("enqueue", number(random, 4))
-        } else {
-            ("dequeue", "null".into())
-        }
+        if random.chance(55) { ("enqueue", number(random, 4)) } else { ("dequeue", "null".into()) }
     };
     differ(3, &Queue::default(), ask, one_asked);
     differ(4, &PriorityQueue, ask, one_asked);

@@ -7,8 +7,8 @@ use crate::model::Timed;
 use crate::model::{Interval, NEVER};
 use crate::models::{Counter, Interned, PermitOp, Permits, PriorityQueue, PriorityQueueOp, Queue, Set, Stack, StackOp};
 use crate::monitors::{Judgement, Monitored};
-use crate::tests::common::objects::{is_linearizable, random_object, random_object_of, Asked};
-use crate::tests::common::{scaled, scaled_by, Random};
+use crate::tests::common::objects::{Asked, is_linearizable, random_object, random_object_of};
+use crate::tests::common::{Random, scaled, scaled_by};
 
 /// Compares 200,000 verdicts, and puts every forbidden pattern before brute force.
 fn differ<M: Monitored + Clone + Send>(
@@ -54,11 +54,7 @@ fn sets_that_grow() {
     let next = Cell::new(0);
     let ask = |random: &mut Random| {
         next.set(next.get() + 1);
-        if random.chance(45) {
-            ("add", (next.get() % 8).to_string())
-        } else {
-            ("read", "null".into())
-        }
+        if random.chance(45) { ("add", (next.get() % 8).to_string()) } else { ("read", "null".into()) }
     };
     let answers = |random: &mut Random, asked: &[Asked]| {
         let added = asked.iter().map(|(_, element)| element.as_str()).filter(|element| !element.is_empty());
@@ -73,11 +69,7 @@ fn exchange(seed: u64, fresh: &(impl Monitored + Clone + Send), [put, take]: [&'
     let next = Cell::new(0);
     let ask = |random: &mut Random| {
         next.set(next.get() + 3);
-        if random.chance(puts) {
-            (put, (next.get() % 8).to_string())
-        } else {
-            (take, "null".into())
-        }
+        if random.chance(puts) { (put, (next.get() % 8).to_string()) } else { (take, "null".into()) }
     };
     let answers = |random: &mut Random, asked: &[Asked]| {
         let (_, argument) = &asked[random.below(asked.len() as u64) as usize];
@@ -94,11 +86,7 @@ fn exchange_many(seed: u64, fresh: &(impl Monitored + Clone + Send), [put, take]
         let next = Cell::new(0);
         let ask = |random: &mut Random| {
             next.set(next.get() + 7);
-            if random.chance(55) {
-                (put, (next.get() % 16).to_string())
-            } else {
-                (take, "null".into())
-            }
+            if random.chance(55) { (put, (next.get() % 16).to_string()) } else { (take, "null".into()) }
         };
         let answers = |random: &mut Random, asked: &[Asked]| {
             let (_, argument) = &asked[random.below(asked.len() as u64) as usize];

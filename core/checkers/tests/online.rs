@@ -3,9 +3,9 @@
 use crate::events::{Events, Kind};
 use crate::model::NEVER;
 use crate::register::{
-    judge, Action, FailedCas, OnlineRegisters, Outcome, Reading, RegisterHistory, RegisterOp, Standing,
+    Action, FailedCas, OnlineRegisters, Outcome, Reading, RegisterHistory, RegisterOp, Standing, judge,
 };
-use crate::tests::common::{is_linearizable, random_history, scaled, Random, Shape};
+use crate::tests::common::{Random, Shape, is_linearizable, random_history, scaled};
 
 const READING: Reading = Reading { initial: "0", failed_cas: FailedCas::Drop, has_cas: true };
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::events::{milliseconds, moment, Kind};
+use crate::events::{Kind, milliseconds, moment};
 use crate::limits::Limits;
 use crate::model::NEVER;
 use crate::register::{Action, Decision, FailedCas, Method, Reading, RegisterOp, Registers, Staleness};

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::fast_verdict::FastVerdict;
 use crate::limits::Limits;
-use crate::register::{decide, numbered, reduce, Action, Decision, Reduced};
-use crate::search::{fast_verdict, is_span_impossible, search, Answer};
-use crate::tests::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
+use crate::register::{Action, Decision, Reduced, decide, numbered, reduce};
+use crate::search::{Answer, fast_verdict, is_span_impossible, search};
+use crate::tests::common::{Plain, Random, Shape, is_linearizable, random_history, scaled};
 
 fn limits() -> Limits {
     Limits::within(Duration::from_secs(60), 1 << 30)

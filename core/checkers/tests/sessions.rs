@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::limits::Limits;
 use crate::model::NEVER;
-use crate::register::{Action, RegisterHistory, RegisterOp, INITIAL};
-use crate::sessions::{self, judge, prove, Event, Guarantee, Outcome, Proof, SessionHistory};
-use crate::tests::common::{scaled, Random};
+use crate::register::{Action, INITIAL, RegisterHistory, RegisterOp};
+use crate::sessions::{self, Event, Guarantee, Outcome, Proof, SessionHistory, judge, prove};
+use crate::tests::common::{Random, scaled};
 
 const INITIAL_WRITE: u32 = u32::MAX;
 

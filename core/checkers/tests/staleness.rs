@@ -1,7 +1,7 @@
 //! Tests the Delta-atomicity checker against the smallest shift that an exhaustive oracle accepts.
 
-use crate::register::{staleness, Action, RegisterHistory, RegisterOp, Staleness};
-use crate::tests::common::{is_linearizable, random_history, scaled, Random, Shape};
+use crate::register::{Action, RegisterHistory, RegisterOp, Staleness, staleness};
+use crate::tests::common::{Random, Shape, is_linearizable, random_history, scaled};
 
 fn shifted(ops: &[RegisterOp], delta: i64) -> Vec<RegisterOp> {
     let shift = |op: &RegisterOp| if matches!(op.action, Action::Read(_)) { delta } else { 0 };

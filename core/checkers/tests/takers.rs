@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use crate::brute;
 use crate::limits::Limits;
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::models::{Call, Interned, Model, PriorityQueue, Queue, Stack};
 use crate::monitors::{Judgement, Monitored};
 use crate::objects::Object;
-use crate::search::{search, Answer};
-use crate::tests::common::{is_long, scaled, Random};
+use crate::search::{Answer, search};
+use crate::tests::common::{Random, is_long, scaled};
 
 /// A collection after whose use some operations are of unknown result, against brute force.
 fn crashed_takes<M: Monitored<Op: Debug> + Clone>(seed: u64, fresh: &M, [put, take]: [&'static str; 2], cases: usize) {

@@ -3,8 +3,8 @@
 use crate::events::Kind;
 use crate::tests::common::scaled;
 use crate::tests::txn::{
-    breaks, is_read_committed, is_serializable, is_snapshot_isolated, lists, old_snapshots, random_txns, registers,
-    show, Demand, Mop, Random, Txn, DEMANDS,
+    DEMANDS, Demand, Mop, Random, Txn, breaks, is_read_committed, is_serializable, is_snapshot_isolated, lists,
+    old_snapshots, random_txns, registers, show,
 };
 use crate::txn::{Assumptions, Family, Isolation, Level, Order, Report};
 
@@ -12,11 +12,7 @@ const NOTHING: Assumptions =
     Assumptions { writes_follow_reads: false, sequential_keys: false, linearizable_keys: false };
 
 fn report(txns: &[Txn], is_lists: bool, level: Option<Level>) -> Report {
-    if is_lists {
-        lists(txns, level)
-    } else {
-        registers(txns, NOTHING, level)
-    }
+    if is_lists { lists(txns, level) } else { registers(txns, NOTHING, level) }
 }
 
 fn breaks_read_committed(report: &Report) -> bool {

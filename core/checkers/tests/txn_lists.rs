@@ -2,7 +2,7 @@
 
 use crate::events::Kind;
 use crate::tests::common::scaled;
-use crate::tests::txn::{breaks, is_serializable, lists, random_txns, show, Demand, Mop, Random, Txn, DEMANDS};
+use crate::tests::txn::{DEMANDS, Demand, Mop, Random, Txn, breaks, is_serializable, lists, random_txns, show};
 
 #[test]
 fn larger_histories_too() {

@@ -3,8 +3,8 @@
 use crate::events::Kind;
 use crate::tests::common::scaled;
 use crate::tests::txn::{
-    breaks, is_serializable, is_snapshot_isolated, lists, old_snapshots, random_txns, registers, show, Demand, Mop,
-    Random, Txn, DEMANDS,
+    DEMANDS, Demand, Mop, Random, Txn, breaks, is_serializable, is_snapshot_isolated, lists, old_snapshots,
+    random_txns, registers, show,
 };
 use crate::txn::{Assumptions, Family, Level, Order, Report, Weak};
 

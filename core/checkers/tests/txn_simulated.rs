@@ -2,7 +2,7 @@
 
 use crate::events::Kind;
 use crate::tests::common::scaled;
-use crate::tests::txn::{breaks, lists, registers, Demand, Mop, Random, Txn};
+use crate::tests::txn::{Demand, Mop, Random, Txn, breaks, lists, registers};
 use crate::txn::{Assumptions, Family, Level, Order, Report, Weak};
 
 const CLIENTS: usize = 10;
@@ -207,11 +207,13 @@ fn one_wrong_read_is_found() {
                 Mop::Read(..) => None,
             };
             let own: Vec<u32> = txns[txn].mops.iter().filter_map(written).collect();
-            if let Mop::Read(_, seen) = &mut txns[txn].mops[place] {
-                if is_ok && seen.len() > 12 && !seen.iter().any(|value| own.contains(value)) {
-                    seen.truncate(seen.len() - 12);
-                    break;
-                }
+            if let Mop::Read(_, seen) = &mut txns[txn].mops[place]
+                && is_ok
+                && seen.len() > 12
+                && !seen.iter().any(|value| own.contains(value))
+            {
+                seen.truncate(seen.len() - 12);
+                break;
             }
         }
         assert!(breaks(&lists(&txns, None), Demand::RealTime, false), "{seed}");

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::events::Kind;
 use crate::tests::common::scaled_by;
-use crate::tests::txn::{bounds, random_txns, show, History, Mop, Random, Txn};
-use crate::txn::{check_appends, check_registers, Anomaly, Assumptions};
+use crate::tests::txn::{History, Mop, Random, Txn, bounds, random_txns, show};
+use crate::txn::{Anomaly, Assumptions, check_appends, check_registers};
 
 const ALL: Assumptions = Assumptions { writes_follow_reads: true, sequential_keys: true, linearizable_keys: true };
 

@@ -1,8 +1,8 @@
 //! Tests the bounds on k-atomicity against the exact k that brute force finds.
 
 use crate::model::NEVER;
-use crate::register::{versions, Action, RegisterHistory, RegisterOp, Versions};
-use crate::tests::common::{random_history, scaled, Random, Shape};
+use crate::register::{Action, RegisterHistory, RegisterOp, Versions, versions};
+use crate::tests::common::{Random, Shape, random_history, scaled};
 
 /// Whether some order gives every read one of the last `k` values.
 fn is_atomic(ops: &[RegisterOp], left: u32, written: &mut Vec<u32>, k: usize) -> bool {

@@ -3,9 +3,9 @@
 use crate::brute;
 use crate::model::{Interval, NEVER};
 use crate::register::{
-    explain, judge, prove, Action, Conflict, Outcome, RegisterHistory, RegisterMachine, RegisterOp, Witness,
+    Action, Conflict, Outcome, RegisterHistory, RegisterMachine, RegisterOp, Witness, explain, judge, prove,
 };
-use crate::tests::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
+use crate::tests::common::{Plain, Random, Shape, is_linearizable, random_history, scaled};
 
 const UNIQUE: Shape = Shape { ops_max: 8, values: 0, negations: false };
 

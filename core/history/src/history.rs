@@ -9,7 +9,7 @@ use crate::columns::{Columns, FinishedText};
 use crate::error::{Error, Result};
 use crate::kind::Kind;
 use crate::note::Note;
-use crate::pairing::{self, Problem, NONE};
+use crate::pairing::{self, NONE, Problem};
 use crate::repair::{self, Repaired};
 use crate::timeline::Timeline;
 

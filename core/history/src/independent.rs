@@ -12,11 +12,11 @@
 //! to 2".
 use std::borrow::Cow;
 
+use crate::History;
 use crate::error::{Error, Result};
 use crate::json::items;
 use crate::kind::Kind;
 use crate::read::unquoted;
-use crate::History;
 
 impl History {
     /// Returns whether the values of all client invocations are `[key value]` tuples. Returns false if the values are

@@ -34,7 +34,7 @@ pub use note::Note;
 pub use pairing::Problem;
 pub use recorder::{RecordError, Recorder};
 pub use repair::Repaired;
-pub use timeline::{Reordered, Timeline, JITTER_NS_MAX};
+pub use timeline::{JITTER_NS_MAX, Reordered, Timeline};
 
 #[cfg(test)]
 #[path = "../tests/mod.rs"]

@@ -6,10 +6,10 @@
 
 use std::borrow::Cow;
 
+use crate::History;
 use crate::error::Result;
 use crate::json::{member, sort_set};
 use crate::kind::Kind;
-use crate::History;
 
 impl History {
     /// Returns the history with Maelstrom's operations translated, or `None` if nothing needs translation.

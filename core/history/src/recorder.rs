@@ -14,7 +14,7 @@ use std::ops::Range;
 use crate::arrow::stream::{write_batch, write_end, write_schema};
 use crate::columns::Columns;
 use crate::error::Error;
-use crate::history::{History, EVENTS_MAX};
+use crate::history::{EVENTS_MAX, History};
 use crate::kind::Kind;
 use crate::pairing::NONE;
 
@@ -171,13 +171,9 @@ impl Recorder {
         self.texts(row, value, error)?;
         let columns = &mut self.columns;
         let process = columns.process[invoked];
-        let texts = (columns.f.repeat(invoked)).and_then(|()| columns.key.repeat(invoked)).and_then(|()| {
-            if server.is_some() {
-                columns.node.push(server)
-            } else {
-                columns.node.repeat(invoked)
-            }
-        });
+        let texts = (columns.f.repeat(invoked))
+            .and_then(|()| columns.key.repeat(invoked))
+            .and_then(|()| if server.is_some() { columns.node.push(server) } else { columns.node.repeat(invoked) });
         self.finish_row(row, texts, time, process, kind, invoked as u32)?;
         Ok(row)
     }

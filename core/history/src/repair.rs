@@ -14,7 +14,7 @@ use std::collections::{HashMap, HashSet};
 use crate::error::{Error, Result};
 use crate::history::History;
 use crate::kind::Kind;
-use crate::pairing::{walk, Finding};
+use crate::pairing::{Finding, walk};
 
 /// A repaired history, with the ascending indices of the events that the repair affected.
 pub struct Repaired {

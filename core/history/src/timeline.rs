@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use crate::history::History;
 use crate::kind::Kind;
-use crate::pairing::{walk, Problem};
+use crate::pairing::{Problem, walk};
 
 /// The maximum time by which events of different processes may be out of order. In public histories, events are out of
 /// order by up to 0.1 ms. A client that pauses between reading the clock and logging can add milliseconds.

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 
 use crate::read::Format;
-use crate::tests::common::{bytes, dump, parse, put, sample, Put, NOTHING, SESSIONS};
+use crate::tests::common::{NOTHING, Put, SESSIONS, bytes, dump, parse, put, sample};
 use crate::{History, Kind, RecordError, Recorder};
 
 const SAMPLE: &[u8] = include_bytes!("data/sample.arrow");

@@ -1,8 +1,8 @@
 //! Tests that irregular input is either corrected with a note or rejected with a reason, and that equal values have
 //! identical text.
 
-use crate::read::{read, Format};
 use crate::History;
+use crate::read::{Format, read};
 
 const EDN: &str = "{:process 0, :type :invoke, :f :write, :value \"é\", :time 10}
 {:process 0, :type :ok, :f :write, :value \"é\", :time 20}

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::read::{open, read, sniff, Format};
-use crate::tests::common::{self, bytes, dump, sample, ACCESSES, TXT};
+use crate::read::{Format, open, read, sniff};
+use crate::tests::common::{self, ACCESSES, TXT, bytes, dump, sample};
 use crate::{History, Kind};
 
 /// Reads what a file's content speaks for.

@@ -1,7 +1,7 @@
 //! Tests the parsing of each format, and round trips through each format.
 
-use crate::read::{sniff, Format};
-use crate::tests::common::{bytes, dump, parse, sample, LOG, SESSIONS};
+use crate::read::{Format, sniff};
+use crate::tests::common::{LOG, SESSIONS, bytes, dump, parse, sample};
 use crate::{Error, History, Kind};
 
 fn edn(text: &str) -> History {

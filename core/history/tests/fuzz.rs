@@ -1,9 +1,9 @@
 //! Tests that no input makes a reader panic, and that accepted input yields a valid history.
 
-use crate::read::{read, Format};
-use crate::tests::common::{self, bytes, dump, parse, sample, Random};
-use crate::write::{render, TextFormat};
 use crate::History;
+use crate::read::{Format, read};
+use crate::tests::common::{self, Random, bytes, dump, parse, sample};
+use crate::write::{TextFormat, render};
 
 const FORMATS: [Format; 9] = [
     Format::Arrow,

@@ -1,8 +1,8 @@
 //! Input past a limit is refused before it can exhaust the memory or the stack.
 
-use std::io::{repeat, Read};
+use std::io::{Read, repeat};
 
-use crate::read::{read, Format};
+use crate::read::{Format, read};
 use crate::tests::common::{self, parse};
 
 fn refusal(text: &str, format: Format) -> String {

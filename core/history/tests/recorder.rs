@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 
 use crate::read::Format;
-use crate::tests::common::{self, dump, parse, sample, NOTHING};
+use crate::tests::common::{self, NOTHING, dump, parse, sample};
 use crate::{Kind, RecordError, Recorder};
 
 fn path(name: &str) -> PathBuf {

@@ -1,9 +1,9 @@
 //! Tests that spreadsheets, terminals and CI logs do not interpret the text of a history.
 
+use crate::History;
 use crate::read::Format;
 use crate::tests::common::{dump, parse};
-use crate::write::{write_text, TextFormat};
-use crate::History;
+use crate::write::{TextFormat, write_text};
 
 /// One event that has this JSON string in every column of text.
 fn with(text: &str) -> History {

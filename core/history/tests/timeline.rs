@@ -1,8 +1,8 @@
 //! Tests the ordering of events whose timestamps do not ascend.
 
 use crate::read::Format;
-use crate::tests::common::{cases, parse, Random, SESSIONS};
-use crate::{History, Timeline, JITTER_NS_MAX};
+use crate::tests::common::{Random, SESSIONS, cases, parse};
+use crate::{History, JITTER_NS_MAX, Timeline};
 
 /// Process, whether it is an invocation, and time.
 type Event = (i64, bool, i64);

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use splitbrain_checkers::collections::{self, quantiles, Bank, CaughtUp, Finding, LogOptions, Patterns, Report};
+use splitbrain_checkers::collections::{self, Bank, CaughtUp, Finding, LogOptions, Patterns, Report, quantiles};
 use splitbrain_checkers::events::Malformed;
 
 use crate::budget::Budget;
 use crate::checkers_events::{Refusal, Timeline};
-use crate::history::{os_error, History};
+use crate::history::{History, os_error};
 
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_set, module)?)?;

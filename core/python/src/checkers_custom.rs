@@ -6,7 +6,7 @@ use std::sync::Mutex;
 
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyModule, PyTuple};
-use splitbrain_checkers::intern::{map_bytes, FastMap};
+use splitbrain_checkers::intern::{FastMap, map_bytes};
 use splitbrain_checkers::models::{Call, Model, Readable, Unreadable};
 use splitbrain_checkers::monitors::Monitored;
 

@@ -16,11 +16,7 @@ impl<'a> Timeline<'a> {
     /// Creates a timeline for a checker that needs only the order of events within each process. A history that has no
     /// order between processes is used as it is, without sorting.
     pub fn of_processes(history: &'a History) -> Self {
-        if history.lacks_order() {
-            Self(history)
-        } else {
-            Self::new(history)
-        }
+        if history.lacks_order() { Self(history) } else { Self::new(history) }
     }
 
     /// Returns the sorted event indices of the given invocation rows and of their completions.

@@ -14,7 +14,7 @@ use splitbrain_checkers::objects::{self, Finding, Method, Object};
 use crate::budget::Budget;
 use crate::checkers_custom::PythonModel;
 use crate::checkers_events::Timeline;
-use crate::checkers_register::{fast_verdict_text, stopped_text, SKIPPED};
+use crate::checkers_register::{SKIPPED, fast_verdict_text, stopped_text};
 use crate::history::History;
 
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {

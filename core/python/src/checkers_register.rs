@@ -2,11 +2,11 @@
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use splitbrain_checkers::events::{between, milliseconds, moment, Events};
+use splitbrain_checkers::events::{Events, between, milliseconds, moment};
 use splitbrain_checkers::fast_verdict::FastVerdict;
 use splitbrain_checkers::register::{
-    ambiguous, explain, prove, versions, Action, Ambiguous, Decision, FailedCas, KeyVerdict, Labels, Late, Losses,
-    LostWrite, Method, Reading, Register, RegisterOp, Registers, Staleness, Versions,
+    Action, Ambiguous, Decision, FailedCas, KeyVerdict, Labels, Late, Losses, LostWrite, Method, Reading, Register,
+    RegisterOp, Registers, Staleness, Versions, ambiguous, explain, prove, versions,
 };
 use splitbrain_checkers::search::{Resource, Stopped};
 

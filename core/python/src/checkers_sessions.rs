@@ -4,10 +4,10 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use splitbrain_checkers::events::Events;
 use splitbrain_checkers::register::{
-    by_zones, Action, Decision, FailedCas, Labels, Reading, Register, RegisterHistory, RegisterOp, Registers,
+    Action, Decision, FailedCas, Labels, Reading, Register, RegisterHistory, RegisterOp, Registers, by_zones,
 };
 use splitbrain_checkers::sessions::{
-    is_from_nowhere, judge, prove, Guarantee, Obstacle, Outcome, Proof, SessionHistory,
+    Guarantee, Obstacle, Outcome, Proof, SessionHistory, is_from_nowhere, judge, prove,
 };
 
 use crate::budget::Budget;

@@ -5,7 +5,7 @@ use pyo3::types::PyDict;
 use splitbrain_checkers::events::{Events, Malformed};
 use splitbrain_checkers::initial::Initial;
 use splitbrain_checkers::txn::{
-    check_appends, check_registers, Anomaly, Assumptions, Emptied, Family, Isolation, Level, Order, Report, Weak,
+    Anomaly, Assumptions, Emptied, Family, Isolation, Level, Order, Report, Weak, check_appends, check_registers,
 };
 
 use crate::budget::Budget;

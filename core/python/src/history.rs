@@ -10,7 +10,7 @@ use pyo3::create_exception;
 use pyo3::exceptions::{PyIndexError, PyOSError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyCapsule, PyList, PyTuple};
-use splitbrain_history::{read, write, ArrowStream, Error, Problem, Reordered, Timeline};
+use splitbrain_history::{ArrowStream, Error, Problem, Reordered, Timeline, read, write};
 
 use crate::history_column::{Column, Numbers};
 use crate::history_recorder::Recorder;
@@ -160,7 +160,7 @@ impl History {
             _ => {
                 return Err(PyValueError::new_err(format!(
                     "no numeric column {name:?}; expected time, process, type, index, completion or invocation"
-                )))
+                )));
             }
         };
         Ok(Column { numbers })

@@ -1,6 +1,6 @@
 //! Read-only numeric columns. NumPy and similar libraries can view them without copying, through the buffer protocol.
 
-use std::ffi::{c_int, c_void, CStr};
+use std::ffi::{CStr, c_int, c_void};
 use std::ptr;
 use std::sync::Arc;
 

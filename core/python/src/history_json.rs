@@ -128,8 +128,8 @@ fn push_string(out: &mut Vec<u8>, text: &Bound<'_, PyString>) -> PyResult<()> {
 fn push_surrogates(out: &mut Vec<u8>, text: &Bound<'_, PyString>) -> PyResult<()> {
     let py = text.py();
     let units = text.call_method1(intern!(py, "encode"), ("utf-16-le", "surrogatepass"))?;
-    let units = units.cast::<PyBytes>()?.as_bytes().chunks_exact(2);
-    let units = units.map(|unit| u16::from_le_bytes([unit[0], unit[1]]));
+    let units = units.cast::<PyBytes>()?.as_bytes().as_chunks().0;
+    let units = units.iter().copied().map(u16::from_le_bytes);
     out.push(b'"');
     for unit in char::decode_utf16(units) {
         match unit {

@@ -10,7 +10,7 @@ use pyo3::sync::MutexExt;
 use pyo3::types::{PyInt, PyString};
 use splitbrain_history::{Kind, RecordError};
 
-use crate::history::{os_error, to_py, History};
+use crate::history::{History, os_error, to_py};
 use crate::history_json::{push_int, push_value};
 
 /// An error from recording an event: either a recorder error or a Python exception.

@@ -50,7 +50,7 @@ impl<'a, 'py> Rows<'a, 'py> {
             b"true" => return Ok(PyBool::new(py, true).to_owned().into_any()),
             b"false" => return Ok(PyBool::new(py, false).to_owned().into_any()),
             [b'"', inside @ .., b'"'] if !inside.contains(&b'\\') && !inside.contains(&b'"') => {
-                return Ok(PyString::new(py, &json[1..json.len() - 1]).into_any())
+                return Ok(PyString::new(py, &json[1..json.len() - 1]).into_any());
             }
             [b'-' | b'0'..=b'9', ..] => {
                 if let Ok(number) = json.parse::<i64>() {

@@ -8,7 +8,7 @@
 //! the program has loaded, so it works with both glibc and musl.
 #![no_std]
 
-use core::ffi::{c_char, c_int, c_uint, c_void, CStr};
+use core::ffi::{CStr, c_char, c_int, c_uint, c_void};
 
 const O_WRONLY_CREAT_APPEND_CLOEXEC: c_int = 0o1 | 0o100 | 0o2000 | 0o2000000;
 
@@ -25,7 +25,7 @@ static LEASE_GENERATION: u64 = 0;
 #[repr(C)]
 struct IoVec(*const c_void, usize);
 
-extern "C" {
+unsafe extern "C" {
     fn abort() -> !;
     fn close(fd: c_int) -> c_int;
     fn exit(status: c_int) -> !;
@@ -46,7 +46,7 @@ fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
 ///
 /// # Safety
 /// `data` must point to `length` readable bytes.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn fuzz_json_data(data: *const c_void, length: usize) {
     let append = |path: *const c_char| {
         let fd = open(path, O_WRONLY_CREAT_APPEND_CLOEXEC, 0o666 as c_uint);
@@ -67,7 +67,7 @@ pub unsafe extern "C" fn fuzz_json_data(data: *const c_void, length: usize) {
 }
 
 /// Returns random bits from the kernel, which the simulator derives from the seed.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn fuzz_get_random() -> u64 {
     let mut bits = 0u64;
     // SAFETY: the buffer is the eight bytes of `bits`.
@@ -75,12 +75,12 @@ pub extern "C" fn fuzz_get_random() -> u64 {
     bits
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn fuzz_getchar() -> c_int {
     (fuzz_get_random() & 0xff) as c_int
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn fuzz_exit(status: c_int) -> ! {
     // SAFETY: `exit` has no preconditions.
     unsafe { exit(status) }
@@ -89,7 +89,7 @@ pub extern "C" fn fuzz_exit(status: c_int) -> ! {
 /// Defines functions that ignore their arguments and return a constant.
 macro_rules! constants {
     ($($name:ident() -> $type:ty = $value:expr;)*) => {$(
-        #[no_mangle]
+        #[unsafe(no_mangle)]
         pub extern "C" fn $name() -> $type {
             $value
         }

@@ -171,7 +171,7 @@ mod engine;
 pub mod config;
 mod probe;
 
-pub use probe::{probe, support, Support};
+pub use probe::{Support, probe, support};
 
 /// Runs a simulation under the calling process, and returns the report as JSON. `configuration` is the JSON description
 /// of the simulation.

@@ -31,7 +31,7 @@ pub use linux::support;
 mod linux {
     use super::Support;
     use crate::{config::Config, engine};
-    use serde_json::{json, Value};
+    use serde_json::{Value, json};
     use std::io::{Error, Read, Write};
     use std::os::unix::net::UnixStream;
 

@@ -5,7 +5,7 @@
 //! acknowledged, each missed the other's insert. That is a cycle of two predicate anti-dependencies, which
 //! serializability forbids.
 use super::confirm;
-use super::object::{short, whole, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, short, whole};
 use super::report::Report;
 use super::scan;
 use crate::events::{Events, Malformed};

@@ -6,7 +6,7 @@
 //!
 //! A read returns a map of accounts to balances, or a list of the balances of accounts 0, 1 and so on.
 use super::confirm;
-use super::object::{each_key, short, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, each_key, short};
 use super::report::Report;
 use super::scan;
 use crate::events::{Events, Malformed};

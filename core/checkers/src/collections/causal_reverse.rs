@@ -7,7 +7,7 @@
 //! write that was acknowledged before that call. To verify this, the checker counts such writes in the read and in the
 //! whole history, and compares the two counts.
 use super::confirm;
-use super::object::{each_key, short, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, each_key, short};
 use super::report::Report;
 use super::scan;
 use crate::events::{Events, Malformed};

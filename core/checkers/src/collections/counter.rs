@@ -16,7 +16,7 @@
 //! The minimum sum changes only when an increment is acknowledged or a decrement is called. The successive sums are
 //! stored in an array, and checking a read takes one range-minimum query on that array.
 use super::confirm;
-use super::object::{each_key, short, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, each_key, short};
 use super::report::Report;
 use crate::events::{Events, Malformed};
 use crate::json;

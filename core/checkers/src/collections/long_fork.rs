@@ -7,7 +7,7 @@
 //! Reads that cover the same keys and see the same writes are equivalent, so only the first such read is examined. This
 //! keeps the check fast, because a history without a fork has few distinct results.
 use super::confirm;
-use super::object::{short, whole, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, short, whole};
 use super::report::Report;
 use super::scan;
 use crate::events::{Events, Malformed};

@@ -22,14 +22,14 @@ mod set_full;
 mod unique_ids;
 
 pub use adya::check_adya_g2;
-pub use bank::{check_bank, Bank};
+pub use bank::{Bank, check_bank};
 pub use causal_reverse::check_causal_reverse;
 pub use counter::check_counter;
-pub use log::{check_log, CaughtUp, LogOptions};
+pub use log::{CaughtUp, LogOptions, check_log};
 pub use log_files::{Hit, Patterns, Scan};
 pub use long_fork::check_long_fork;
 pub use queue::check_total_queue;
-pub use report::{quantiles, Finding, Report};
+pub use report::{Finding, Report, quantiles};
 pub use set_final::check_set;
 pub use set_full::check_set_full;
 pub use unique_ids::check_unique_ids;

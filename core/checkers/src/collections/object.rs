@@ -1,6 +1,6 @@
 //! Access to the operations on one object, such as a single set, queue or counter.
 use super::report::Report;
-use crate::events::{invocations_by_key, moment, Events, Kind, Malformed};
+use crate::events::{Events, Kind, Malformed, invocations_by_key, moment};
 use crate::model::NEVER;
 use crate::parallel;
 

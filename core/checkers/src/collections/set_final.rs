@@ -5,10 +5,10 @@
 //! Without the mark, the last completed read is final. Every final read must contain all elements that were
 //! acknowledged before that read was invoked. This holds no matter which replica serves the read.
 use super::confirm;
-use super::elements::{times_in, unexpected, Element, Elements, NO_INDEX};
-use super::object::{short, Object, Op};
+use super::elements::{Element, Elements, NO_INDEX, times_in, unexpected};
+use super::object::{Object, Op, short};
 use super::report::Report;
-use crate::events::{phase_mark, Events, Malformed};
+use crate::events::{Events, Malformed, phase_mark};
 use crate::model::NEVER;
 
 pub fn check_set(events: &impl Events) -> Result<Report, Malformed> {

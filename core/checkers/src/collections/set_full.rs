@@ -15,10 +15,10 @@
 //! appears in the read that was just processed, so the total cost is linear in the size of the reads.
 
 use super::confirm;
-use super::elements::{times_in, unexpected, Element, Elements, NO_INDEX};
-use super::object::{each_key, short, Object, Op};
+use super::elements::{Element, Elements, NO_INDEX, times_in, unexpected};
+use super::object::{Object, Op, each_key, short};
 use super::report::Report;
-use crate::events::{between, milliseconds, Events, Malformed};
+use crate::events::{Events, Malformed, between, milliseconds};
 use crate::model::NEVER;
 use crate::sorting::sort_by_pair;
 

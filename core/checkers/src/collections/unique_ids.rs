@@ -1,6 +1,6 @@
 //! Checker for identifiers that must be unique.
 use super::confirm;
-use super::object::{each_key, short, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, each_key, short};
 use super::report::Report;
 use crate::events::{Events, Malformed};
 use crate::intern::FastMap;

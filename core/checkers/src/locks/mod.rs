@@ -7,7 +7,7 @@ mod proof;
 mod semaphore;
 
 use crate::budget_sharing::share_budget;
-use crate::events::{invocations_by_key, Events, Kind};
+use crate::events::{Events, Kind, invocations_by_key};
 use crate::fast_verdict::FastVerdict;
 use crate::limits::Limits;
 use crate::models::Permits;

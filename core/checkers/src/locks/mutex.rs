@@ -2,16 +2,16 @@
 //!
 //! The value of an acquire is its token, and a release frees the lock only if it has the holder's token. If the
 //! acquires and releases themselves contradict this, their values are only labels, and the lock has no owners.
-use super::proof::{prove, until, Trace};
-use super::{argument, wrong_refusal, Refusal};
+use super::proof::{Trace, prove, until};
+use super::{Refusal, argument, wrong_refusal};
 use crate::events::Events;
 use crate::intern::FastMap;
 use crate::limits::Limits;
-use crate::model::{Interval, Machine, Timed, BEFORE};
+use crate::model::{BEFORE, Interval, Machine, Timed};
 use crate::models::{PermitOp, Permits};
 use crate::objects::{Finding, Object};
 use crate::refusal::Reason;
-use crate::search::{search, Answer};
+use crate::search::{Answer, search};
 
 /// A state of the lock. Above `ANYONE`, it is the number of the holder's token.
 type Holder = u32;

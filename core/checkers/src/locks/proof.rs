@@ -1,14 +1,14 @@
 //! Shrinks and confirms the proof that a lock's refusals have no place in any order.
-use super::{wrong_refusal, Refusal};
+use super::{Refusal, wrong_refusal};
 use crate::brute;
 use crate::events::Events;
 use crate::fast_verdict::FastVerdict;
 use crate::limits::Limits;
-use crate::model::{Interval, Machine, Timed, BEFORE, NEVER};
+use crate::model::{BEFORE, Interval, Machine, NEVER, Timed};
 use crate::models::{PermitOp, Permits};
 use crate::objects::{Finding, Object};
 use crate::refusal::among_others;
-use crate::search::{fast_verdict, is_span_impossible, is_span_impossible_by_brute_force, Refutation};
+use crate::search::{Refutation, fast_verdict, is_span_impossible, is_span_impossible_by_brute_force};
 use crate::shrinking::shrink;
 
 /// The number of later starts that are tried for the proof's time window. Brute force confirms no longer proof.

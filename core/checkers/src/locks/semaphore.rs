@@ -1,11 +1,11 @@
 //! The refusals of a semaphore. A refused acquire observes that too few permits were free.
-use super::proof::{prove, Trace};
 use super::Refusal;
+use super::proof::{Trace, prove};
 use crate::events::Events;
 use crate::limits::Limits;
 use crate::models::{Call, Interned, Model, PermitOp, Permits, Readable};
 use crate::objects::{Finding, Object};
-use crate::search::{search, Answer};
+use crate::search::{Answer, search};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Act {

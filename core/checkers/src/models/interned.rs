@@ -1,6 +1,6 @@
 //! The adapter that implements [`Machine`] for a [`Model`].
 use super::Model;
-use crate::intern::{map_bytes, FastMap, FastSet};
+use crate::intern::{FastMap, FastSet, map_bytes};
 use crate::model::{Interval, Machine};
 use crate::search::discard;
 

@@ -1,7 +1,7 @@
 //! A priority queue of integers, with `enqueue` and `dequeue`. A dequeue returns the smallest integer, or null if the
 //! queue is empty.
 use super::value_numbers::integer;
-use super::{drained, Call, Model, Readable, Unreadable};
+use super::{Call, Model, Readable, Unreadable, drained};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PriorityQueueOp {

@@ -2,10 +2,10 @@
 //! queue is empty.
 use super::lazy_queue::LazyQueue;
 use super::value_numbers::ValueNumbers;
-use super::{drained, Call, Interned, Model, Readable, Unreadable};
+use super::{Call, Interned, Model, Readable, Unreadable, drained};
 use crate::limits::Limits;
 use crate::model::Timed;
-use crate::search::{search, Answer};
+use crate::search::{Answer, search};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum QueueOp {

@@ -4,7 +4,7 @@ use super::value_numbers::ValueNumbers;
 use super::{Call, Interned, Model, Readable, Unreadable};
 use crate::limits::Limits;
 use crate::model::Timed;
-use crate::search::{search, Answer};
+use crate::search::{Answer, search};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StackOp {

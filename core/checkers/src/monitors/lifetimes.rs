@@ -1,8 +1,8 @@
 //! The lifetimes of a collection's elements, from insertion to removal.
 use super::{Judgement, Pattern};
 use crate::intern::FastMap;
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::sorting::{sort_by_integer, sort_by_pair};
 use std::hash::Hash;
 
@@ -37,7 +37,7 @@ impl<V> Lifetime<V> {
         self.from < self.to
     }
 
-    pub fn ops(&self) -> impl Iterator<Item = u32> {
+    pub fn ops(&self) -> impl Iterator<Item = u32> + use<V> {
         [Some(self.put), self.take].into_iter().flatten()
     }
 }

@@ -24,8 +24,8 @@
 use std::collections::BTreeSet;
 
 use super::{Judgement, Pattern};
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::models::PermitOp;
 use crate::sorting::sort_by_integer;
 

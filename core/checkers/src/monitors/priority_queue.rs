@@ -15,11 +15,11 @@
 //! An indeterminate dequeue may have removed an element X that was never seen again. Suppose that another dequeue D
 //! took an element larger than X, or found the queue empty. If X was enqueued before the first moment at which D can
 //! take effect, X must have been removed by the last such moment.
-use super::lifetimes::{self, shortest_cover, Lifetimes, Move, Spans};
+use super::lifetimes::{self, Lifetimes, Move, Spans, shortest_cover};
 use super::unknown_takes::{self, Collection, Demands};
 use super::{Judgement, Pattern};
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::models::PriorityQueueOp;
 
 type Ops<'a> = &'a [Timed<PriorityQueueOp>];
@@ -102,8 +102,7 @@ fn find_overtaking(ops: Ops<'_>, elements: &[Lifetime], smaller: &mut Spans) -> 
             if smaller.cover(first, dequeued.ret) {
                 let cover = shortest_cover(by_value[..rank].iter().copied(), first - 1, dequeued.ret + 1);
                 let members: Vec<u32> = element.ops().chain(cover.iter().flat_map(|life| life.ops())).collect();
-                let text =
-                    "{1} took the element of {0}, but the queue held a smaller element at every moment when that was possible.";
+                let text = "{1} took the element of {0}, but the queue held a smaller element at every moment when that was possible.";
                 return Some(Pattern::of("out-of-order", ops, &members, text));
             }
         }

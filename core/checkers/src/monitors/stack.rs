@@ -19,12 +19,12 @@
 //!
 //! An indeterminate pop may have removed an element X that was never seen again. If Y was certainly on the stack when X
 //! was pushed, X must have left before Y was popped.
-use super::lifetimes::{self, shortest_cover, Lifetimes, Move, Spans};
+use super::lifetimes::{self, Lifetimes, Move, Spans, shortest_cover};
 use super::segment_trees::{Cover, Largest};
 use super::unknown_takes::{self, Collection, Demands};
 use super::{Judgement, Pattern};
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::models::StackOp;
 use crate::sorting::{sort_by_integer, sort_by_pair};
 use std::cmp::Reverse;
@@ -226,8 +226,7 @@ impl<'a> Peeling<'a> {
         let left = members.filter(is_left).map(|span| self.spans[span]);
         let cover = shortest_cover(left, start, end);
         let members: Vec<u32> = cover.iter().flat_map(|life| life.ops()).collect();
-        let text =
-            "The stack was never empty from the return of {0} until all of these elements were popped, so one of them must have been at the bottom throughout. But each was pushed too late or popped too early.";
+        let text = "The stack was never empty from the return of {0} until all of these elements were popped, so one of them must have been at the bottom throughout. But each was pushed too late or popped too early.";
         Pattern::of("out-of-order", self.ops, &members, text)
     }
 }

@@ -14,8 +14,8 @@
 use super::lifetimes::{Lifetime, Lifetimes};
 use super::{Judgement, Pattern};
 use crate::intern::{FastMap, FastSet};
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::sorting::sort_by_integer;
 use std::collections::BTreeMap;
 use std::hash::Hash;

@@ -1,7 +1,7 @@
 //! Descriptions of operations for messages.
 use super::Object;
-use crate::events::{moment, Events};
-use crate::model::{Timed, BEFORE, NEVER};
+use crate::events::{Events, moment};
+use crate::model::{BEFORE, NEVER, Timed};
 use crate::models::Readable;
 
 /// The maximum number of characters of a value shown in a message.

@@ -5,9 +5,9 @@ mod proof;
 mod reading;
 mod verdict;
 
-use crate::budget_sharing::{share_budget, Turn};
+use crate::budget_sharing::{Turn, share_budget};
 use crate::events::Events;
-use crate::fast_verdict::{fast_verdict_of, FastVerdict};
+use crate::fast_verdict::{FastVerdict, fast_verdict_of};
 use crate::limits::Limits;
 use crate::model::Timed;
 use crate::models::Readable;

@@ -3,7 +3,7 @@ use super::Object;
 use crate::brute;
 use crate::limits::Limits;
 use crate::models::Readable;
-use crate::search::{is_span_impossible, is_span_impossible_by_brute_force, Answer, Refutation};
+use crate::search::{Answer, Refutation, is_span_impossible, is_span_impossible_by_brute_force};
 
 /// A proof is shrunk only if it has at most this many operations. Larger proofs are reported unchanged.
 const SHRINK_OPS_MAX: usize = 2_000;

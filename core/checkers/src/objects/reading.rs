@@ -1,8 +1,8 @@
 //! Reads the objects of a history from its events.
 use super::Object;
-use crate::events::{invocations_by_key, Events, Kind, Malformed};
+use crate::events::{Events, Kind, Malformed, invocations_by_key};
 use crate::intern::FastMap;
-use crate::model::{Timed, BEFORE, NEVER};
+use crate::model::{BEFORE, NEVER, Timed};
 use crate::models::{Call, Readable, Unreadable};
 use crate::parallel;
 use crate::refusal::Reason;

@@ -9,10 +9,10 @@ use crate::brute;
 use crate::events::Events;
 use crate::fast_verdict::FastVerdict;
 use crate::limits::Limits;
-use crate::model::{Interval, Timed, BEFORE};
+use crate::model::{BEFORE, Interval, Timed};
 use crate::models::{Interned, Readable};
 use crate::monitors::Pattern;
-use crate::search::{self, search, Answer, Resource};
+use crate::search::{self, Answer, Resource, search};
 
 impl<M: Readable> Object<'_, M> {
     /// Confirms a violation that a monitor found. Uses brute force, or the search if there are too many operations.

@@ -1,5 +1,5 @@
 //! Detection of ambiguous reads. A read is ambiguous if its value was written more than once.
-use super::op::{RegisterHistory, RegisterOp, INITIAL};
+use super::op::{INITIAL, RegisterHistory, RegisterOp};
 
 /// An ambiguous read: `observer` saw a value that both `first` and `second` wrote.
 ///

@@ -2,7 +2,7 @@
 //!
 //! This requires a history in which no observed value has two writers.
 use super::conflict::Conflict;
-use super::op::{Action, RegisterHistory, RegisterOp, Value, INITIAL};
+use super::op::{Action, INITIAL, RegisterHistory, RegisterOp, Value};
 use crate::model::NEVER;
 
 pub const NONE: u32 = u32::MAX;
@@ -19,19 +19,11 @@ impl Extreme {
     pub const EARLIEST: Extreme = Extreme { time: i64::MIN, op: NONE };
 
     pub fn min(self, time: i64, op: u32) -> Self {
-        if time < self.time {
-            Extreme { time, op }
-        } else {
-            self
-        }
+        if time < self.time { Extreme { time, op } } else { self }
     }
 
     pub fn max(self, time: i64, op: u32) -> Self {
-        if time > self.time {
-            Extreme { time, op }
-        } else {
-            self
-        }
+        if time > self.time { Extreme { time, op } } else { self }
     }
 }
 
@@ -113,10 +105,11 @@ impl Chains {
         if op.is_pending() && !op.action.written().is_some_and(|value| observed[value as usize]) {
             return Ok(());
         }
-        if let Some(value) = op.action.observed() {
-            if value != INITIAL && self.writer[value as usize] == NONE {
-                return Err(Obstacle::Violation(from_nowhere(history, index, value)));
-            }
+        if let Some(value) = op.action.observed()
+            && value != INITIAL
+            && self.writer[value as usize] == NONE
+        {
+            return Err(Obstacle::Violation(from_nowhere(history, index, value)));
         }
         match op.action {
             Action::Read(value) => {

@@ -1,14 +1,14 @@
 //! Checks all registers of a history in parallel.
 use super::ambiguous::ambiguous;
 use super::columns::{Reading, Register};
-use super::decide::{by_search, by_zones, fast_search, Decision, Method, Verdict};
-use super::lost_writes::{decides, lost_writes, unwritten, Losses};
+use super::decide::{Decision, Method, Verdict, by_search, by_zones, fast_search};
+use super::lost_writes::{Losses, decides, lost_writes, unwritten};
 use super::op::{RegisterHistory, RegisterOp};
-use super::staleness::{staleness, Staleness};
-use super::zones::{judge, Outcome};
-use crate::budget_sharing::{share_budget, Turn};
-use crate::events::{phase_mark, Events, Malformed};
-use crate::fast_verdict::{fast_verdict_of, FastVerdict};
+use super::staleness::{Staleness, staleness};
+use super::zones::{Outcome, judge};
+use crate::budget_sharing::{Turn, share_budget};
+use crate::events::{Events, Malformed, phase_mark};
+use crate::fast_verdict::{FastVerdict, fast_verdict_of};
 use crate::limits::Limits;
 use crate::parallel;
 use crate::search::Resource;

@@ -3,7 +3,7 @@ use super::decide::Proof;
 use super::explain::Labels;
 use super::op::{Action, RegisterHistory, RegisterOp, Value};
 use super::refusals;
-use crate::events::{moment, Events, Invocations, Kind, Malformed};
+use crate::events::{Events, Invocations, Kind, Malformed, moment};
 use crate::intern::Interner;
 use crate::json;
 use crate::model::NEVER;

@@ -1,19 +1,19 @@
 //! Checks the linearizability of one register with the fastest algorithm that applies.
-use super::explain::{explain, Labels};
+use super::explain::{Labels, explain};
 use super::machine::RegisterMachine;
 use super::op::{Action, RegisterHistory, RegisterOp};
 use super::outline::Outline;
 use super::outline_proof::shortened;
 use super::refusals::wrong_refusal;
-use super::search_proof::{reduce, Reduced};
+use super::search_proof::{Reduced, reduce};
 use super::witness::{by_brute_force, prove};
-use super::zones::{judge, Outcome};
+use super::zones::{Outcome, judge};
 use crate::fast_verdict::FastVerdict;
 use crate::intern::FastMap;
 use crate::limits::Limits;
 use crate::model::Interval;
 use crate::refusal::WRONG_REFUSAL;
-use crate::search::{fast_verdict, search, Answer, Resource, Stopped};
+use crate::search::{Answer, Resource, Stopped, fast_verdict, search};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {

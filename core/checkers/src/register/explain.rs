@@ -1,6 +1,6 @@
 //! Explanations of register violations: which client saw which value, when, and why that is impossible.
 use super::conflict::Conflict;
-use super::op::{Action, RegisterOp, Value, INITIAL};
+use super::op::{Action, INITIAL, RegisterOp, Value};
 use super::witness::Witness;
 use crate::model::NEVER;
 

@@ -9,7 +9,7 @@
 //! A value without a writer proves no loss, because its age is unknown. It may stem from a write that was reported as
 //! failed, and that replaced the acknowledged ones.
 use super::ambiguous::Ambiguous;
-use super::op::{RegisterHistory, RegisterOp, Value, INITIAL};
+use super::op::{INITIAL, RegisterHistory, RegisterOp, Value};
 use crate::model::NEVER;
 use crate::sorting::sort_by_integer;
 

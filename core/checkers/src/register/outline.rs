@@ -8,7 +8,7 @@
 //! - A value that is still to be observed cannot be overwritten, so the search never branches inside a chain.
 //! - All values that nothing observes or refuses are one value, so their writes are interchangeable.
 use super::chains::{Chains, NONE};
-use super::op::{Action, RegisterHistory, RegisterOp, Value, INITIAL};
+use super::op::{Action, INITIAL, RegisterHistory, RegisterOp, Value};
 use super::tenures::{Tenure, Tenures};
 use crate::intern::FastMap;
 use crate::model::{Interval, Machine, NEVER};

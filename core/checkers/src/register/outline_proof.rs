@@ -2,7 +2,7 @@
 //!
 //! Reads and refusals can always be dropped. A write can be dropped with its reads, unless it is a *rival*: a write
 //! that might have replaced a refused value in time. The proof must show why the rivals did not.
-use super::op::{Action, RegisterHistory, RegisterOp, Value, INITIAL};
+use super::op::{Action, INITIAL, RegisterHistory, RegisterOp, Value};
 use super::outline::Outline;
 use crate::fast_verdict::FastVerdict;
 use crate::intern::{FastMap, FastSet};

@@ -2,7 +2,7 @@
 use super::decide::Proof;
 use super::explain::Labels;
 use super::op::{Action, RegisterOp};
-use crate::refusal::{among_others, WRONG_REFUSAL};
+use crate::refusal::{WRONG_REFUSAL, among_others};
 
 /// Explains a refusal that reported the value that it expected, which no consistency model allows.
 pub fn contradiction(refusal: RegisterOp, labels: &impl Labels) -> Option<Proof> {

@@ -8,7 +8,7 @@
 use super::chains::{Chains, Extreme, Link, Obstacle};
 use super::conflict::Conflict;
 use super::op::{Action, RegisterHistory, RegisterOp};
-use super::zones::{find_overlap, Zone};
+use super::zones::{Zone, find_overlap};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Staleness {

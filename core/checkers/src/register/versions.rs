@@ -10,7 +10,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::op::{Action, RegisterHistory, RegisterOp, Value, INITIAL};
+use super::op::{Action, INITIAL, RegisterHistory, RegisterOp, Value};
 use crate::model::NEVER;
 use crate::sorting::{sort_by_integer, sort_by_pair};
 
@@ -178,7 +178,7 @@ impl Counts {
         let mut at = at + 1;
         while at < self.0.len() {
             self.0[at] += 1;
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
     }
 

@@ -11,11 +11,11 @@
 //! - It can be postponed until after the next completed operation (see `Machine::may_wait`).
 use std::ops::RangeInclusive;
 
+use super::Resource;
 use super::budget_check::BudgetCheck;
 use super::candidates::Candidate;
 use super::crashes::Crashes;
 use super::remaining::Remaining;
-use super::Resource;
 use crate::intern::FastSet;
 use crate::limits::Limits;
 use crate::model::Machine;

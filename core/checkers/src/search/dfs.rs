@@ -2,14 +2,14 @@
 //!
 //! Shrinking a proof takes hundreds of searches of a few operations each. With separate buffers, these searches would
 //! spend most of their time allocating memory. One `Dfs` therefore runs successive searches in the same buffers.
+use super::Resource;
 use super::budget_check::BudgetCheck;
 use super::candidates::{Candidate, Candidates};
 use super::crashes::Crashes;
-use super::detours::{bytes_of, BranchPoint, Detour, Detours};
+use super::detours::{BranchPoint, Detour, Detours, bytes_of};
 use super::discard::discard;
-use super::memo::{fingerprint, Memo};
+use super::memo::{Memo, fingerprint};
 use super::remaining::Remaining;
-use super::Resource;
 use crate::intern::FastSet;
 use crate::limits::Limits;
 use crate::model::{Interval, Machine};

@@ -9,7 +9,7 @@
 //! includes the state even then. Omitting the state would save one XOR but no memory, because the memo would have the
 //! same entries. It would also be incorrect in the search of a time window. That search starts from an unknown state,
 //! which the reads then determine.
-use crate::intern::{map_bytes, FastMap};
+use crate::intern::{FastMap, map_bytes};
 
 /// Hashes `item` and `seed` to a pseudorandom 128-bit number.
 pub fn fingerprint(seed: u64, item: u64) -> u128 {

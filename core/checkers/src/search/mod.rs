@@ -77,11 +77,7 @@ impl Stopped {
     /// Chooses which of two unfinished searches to report. Returns `later`, unless only `self` timed out. A timeout is
     /// preferred because more time could help.
     pub fn and(self, later: Stopped) -> Stopped {
-        if self.out_of == Resource::Time && later.out_of != Resource::Time {
-            self
-        } else {
-            later
-        }
+        if self.out_of == Resource::Time && later.out_of != Resource::Time { self } else { later }
     }
 }
 

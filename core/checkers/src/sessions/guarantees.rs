@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use super::answer::{Guarantee, Outcome, Reason};
-use super::history::{SessionHistory, NONE};
+use super::history::{NONE, SessionHistory};
 
 /// For each key, the (earlier, later) pairs of writes whose order a guarantee requires.
 type Forced = HashMap<u32, Vec<(u32, u32)>>;

@@ -1,5 +1,5 @@
 //! A history grouped by session and key, in which each read is linked to the write that it saw.
-use crate::register::{Action, RegisterHistory, Value, INITIAL};
+use crate::register::{Action, INITIAL, RegisterHistory, Value};
 
 /// The placeholder writer of a key's initial value.
 pub const NONE: u32 = u32::MAX;

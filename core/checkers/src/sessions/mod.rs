@@ -27,4 +27,4 @@ mod views;
 pub use answer::{Guarantee, Outcome, Reason};
 pub use dispatch::judge;
 pub use history::{Event, Obstacle, SessionHistory};
-pub use proof::{holds, is_from_nowhere, prove, Proof, EVENTS_MAX};
+pub use proof::{EVENTS_MAX, Proof, holds, is_from_nowhere, prove};

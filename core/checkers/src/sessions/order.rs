@@ -1,5 +1,5 @@
 //! Partial orders of events as vector clocks.
-use super::history::{SessionHistory, NONE};
+use super::history::{NONE, SessionHistory};
 
 /// A partial order of events. It consists of each session's program order and the additional edges in `before`.
 pub struct Order<'a> {

@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::time::Instant;
 
 use super::answer::{Guarantee, Reason};
-use super::history::{SessionHistory, NONE};
+use super::history::{NONE, SessionHistory};
 use super::shrink::shrink;
 use crate::limits::Limits;
 use crate::register::RegisterHistory;

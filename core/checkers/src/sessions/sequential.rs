@@ -4,7 +4,7 @@
 //! place all events. It can get stuck only at two writes of one key whose order is still open. The search then assumes
 //! one order of the two, and the other if that leads to a cycle. Most histories need no assumption.
 use super::answer::{Outcome, Reason};
-use super::history::{SessionHistory, NONE};
+use super::history::{NONE, SessionHistory};
 use super::order::{Clocks, Order};
 use super::views::saturate;
 use crate::limits::Limits;

@@ -1,7 +1,7 @@
 //! Finds a smaller history that violates the same guarantee.
 use super::answer::{Guarantee, Outcome, Reason};
 use super::dispatch::judge;
-use super::history::{SessionHistory, NONE};
+use super::history::{NONE, SessionHistory};
 use crate::limits::Limits;
 use std::collections::HashSet;
 use std::time::Instant;
@@ -44,10 +44,10 @@ fn supported(history: &SessionHistory, reason: &Reason) -> Vec<u32> {
     let mut at = 0;
     let mut seen: HashSet<u32> = events.iter().copied().collect();
     while at < events.len() {
-        if let Some(writer) = history.events[events[at] as usize].saw.filter(|&writer| writer != NONE) {
-            if seen.insert(writer) {
-                events.push(writer);
-            }
+        if let Some(writer) = history.events[events[at] as usize].saw.filter(|&writer| writer != NONE)
+            && seen.insert(writer)
+        {
+            events.push(writer);
         }
         at += 1;
     }
@@ -63,10 +63,10 @@ fn without(history: &SessionHistory, events: &[u32], from: usize, size: usize) -
         events.iter().enumerate().filter(|(i, _)| !chosen.contains(i)).map(|(_, &event)| event).collect();
     let mut todo: Vec<u32> = kept.iter().copied().collect();
     while let Some(event) = todo.pop() {
-        if let Some(writer) = history.events[event as usize].saw.filter(|&writer| writer != NONE) {
-            if kept.insert(writer) {
-                todo.push(writer);
-            }
+        if let Some(writer) = history.events[event as usize].saw.filter(|&writer| writer != NONE)
+            && kept.insert(writer)
+        {
+            todo.push(writer);
         }
     }
     events.iter().copied().filter(|event| kept.contains(event)).collect()

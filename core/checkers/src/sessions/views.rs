@@ -1,6 +1,6 @@
 //! Checks causal memory and PRAM. In both models, each session may see the writes in a different order.
 use super::answer::{Outcome, Reason};
-use super::history::{SessionHistory, NONE};
+use super::history::{NONE, SessionHistory};
 use super::order::Order;
 use crate::limits::Limits;
 use std::time::Instant;
@@ -11,10 +11,8 @@ use std::time::Instant;
 /// program order otherwise.
 pub fn each(history: &SessionHistory, is_causal: bool, limits: Limits) -> Outcome {
     let writes = history.writes();
-    if is_causal {
-        if let Err(cycle) = Order::new(history).with_reads().clocks() {
-            return Outcome::Violated(Reason { cycle, reader: None });
-        }
+    if is_causal && let Err(cycle) = Order::new(history).with_reads().clocks() {
+        return Outcome::Violated(Reason { cycle, reader: None });
     }
     for (session, events) in (0u32..).zip(&history.sessions) {
         let reads: Vec<u32> = events.iter().copied().filter(|&e| history.events[e as usize].saw.is_some()).collect();

@@ -127,12 +127,12 @@ impl<'a> Past<'a> {
         forced: &mut Vec<Forced>,
     ) {
         let all = &self.writers[self.key_first[key as usize] as usize..self.key_first[key as usize + 1] as usize];
-        let first = all.partition_point(|writer| writer.1 .0 < base);
+        let first = all.partition_point(|writer| writer.1.0 < base);
         let mut rest = &all[first..];
-        while let Some(&(_, (session, _, _))) = rest.first().filter(|writer| writer.1 .0 < base + WIDTH) {
+        while let Some(&(_, (session, _, _))) = rest.first().filter(|writer| writer.1.0 < base + WIDTH) {
             let known = clock[(session - base) as usize];
-            let end = rest.partition_point(|writer| writer.1 .0 == session);
-            let within = rest[..end].partition_point(|writer| writer.1 .1 < known);
+            let end = rest.partition_point(|writer| writer.1.0 == session);
+            let within = rest[..end].partition_point(|writer| writer.1.1 < known);
             rest = &rest[end..];
             let Some(&(_, (_, at, from))) = within.checked_sub(1).map(|last| &all[all.len() - rest.len() - end + last])
             else {

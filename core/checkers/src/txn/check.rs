@@ -2,17 +2,17 @@
 use std::time::{Duration, Instant};
 
 use super::append::Lists;
-use super::cycles::{cycles, Cycles, Effort};
+use super::cycles::{Cycles, Effort, cycles};
 use super::explain::{Anomaly, Evidence, Explainer};
 use super::finding::{Dependencies, Finding};
 use super::graph::{Edge, Graph, WW};
-use super::history::{Dialect, Status, Txns, NONE};
+use super::history::{Dialect, NONE, Status, Txns};
 use super::level::{Family, Level};
-use super::order_search::{is_strict, Effort as SearchEffort, Isolation};
-use super::orders::{orders, Orders};
+use super::order_search::{Effort as SearchEffort, Isolation, is_strict};
+use super::orders::{Orders, orders};
 use super::register::Registers;
 use super::sessions::Sessions;
-use super::strong_levels::{decide, facts, Strong};
+use super::strong_levels::{Strong, decide, facts};
 use super::unread_appends;
 use super::versions::Assumptions;
 use super::weak_levels::{self, WeakAnswer};

@@ -33,11 +33,7 @@ impl<'a, E: Events> Explainer<'a, E> {
     }
 
     pub fn value(&self, finding: &Finding) -> &'a str {
-        if finding.value == NONE {
-            "null"
-        } else {
-            self.texts[finding.value as usize]
-        }
+        if finding.value == NONE { "null" } else { self.texts[finding.value as usize] }
     }
 }
 

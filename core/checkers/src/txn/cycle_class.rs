@@ -22,7 +22,7 @@ pub const VARIANTS: [Variant; 3] = [Variant::Plain, Variant::Process, Variant::R
 
 impl Class {
     pub fn implies(self, other: Class) -> bool {
-        use Class::{G1c, Nonadjacent, Single, G0, G2};
+        use Class::{G0, G1c, G2, Nonadjacent, Single};
         self == other || matches!((self, other), (G0, G1c) | (Single, Nonadjacent | G2) | (Nonadjacent, G2))
     }
 

@@ -10,8 +10,8 @@
 //! step limit may end the search before all such edges are tried. The witness may then not be the shortest cycle.
 use std::time::Instant;
 
-use super::components::{components, Components};
-use super::cycle_class::{name, Class, Variant, CLASSES, VARIANTS};
+use super::components::{Components, components};
+use super::cycle_class::{CLASSES, Class, VARIANTS, Variant, name};
 use super::cycle_search::{Seen, Walk};
 use super::graph::{Edge, Graph, Masked, Nonadjacent, PROCESS, REALTIME, RW, WR, WW};
 use super::history::NONE;

@@ -7,7 +7,7 @@ use std::cell::OnceCell;
 use super::cycles::Cycle;
 use super::finding::Finding;
 use super::graph::{PROCESS, RW, WR, WW};
-use super::history::{Status, Txns, NONE};
+use super::history::{NONE, Status, Txns};
 use super::register::Registers;
 use super::versions::{Assumptions, Precedes};
 use super::weak_levels::{Link, WeakCycle};

@@ -1,7 +1,7 @@
 //! Transactions in flat arrays, with interned keys and values and fixed-size micro-operations.
 use std::time::Instant;
 
-use super::parser::{last_element, list_inside, Tokens};
+use super::parser::{Tokens, last_element, list_inside};
 use crate::events::{Events, Kind, Malformed};
 use crate::intern::Interner;
 use crate::parallel;

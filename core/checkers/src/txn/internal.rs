@@ -6,8 +6,8 @@
 //!
 //! Only transactions that access a key more than once are checked.
 use super::append::Lists;
-use super::finding::{some, Finding};
-use super::history::{Status, Txns, NONE};
+use super::finding::{Finding, some};
+use super::history::{NONE, Status, Txns};
 use super::write_index::Writes;
 use crate::intern::FastMap;
 

@@ -37,7 +37,7 @@ mod weak_levels;
 mod write_index;
 mod writers;
 
-pub use check::{check_appends, check_registers, Bounds, Report, REPORTED_MAX};
+pub use check::{Bounds, REPORTED_MAX, Report, check_appends, check_registers};
 pub use explain::{Anomaly, Step};
 pub use initial::Emptied;
 pub use level::{Family, Level};

@@ -1,6 +1,6 @@
 //! Process order and real-time order, which do not depend on values.
 use super::graph::{Edge, PROCESS};
-use super::history::{Status, Txns, NONE};
+use super::history::{NONE, Status, Txns};
 use crate::events::{Events, Kind};
 use crate::intern::FastMap;
 

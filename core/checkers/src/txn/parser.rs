@@ -86,11 +86,7 @@ fn value_end(bytes: &[u8], start: usize) -> Option<usize> {
         b'[' => {
             let end = start + memchr(b']', &bytes[start..])? + 1;
             let inside = &bytes[start + 1..end];
-            if memchr3(b'"', b'[', b'{', inside).is_some() {
-                nested_end(bytes, start)?
-            } else {
-                end
-            }
+            if memchr3(b'"', b'[', b'{', inside).is_some() { nested_end(bytes, start)? } else { end }
         }
         b'{' => nested_end(bytes, start)?,
         _ => start + bytes[start..].iter().position(|byte| matches!(byte, b',' | b']' | b'}'))?,

@@ -1,5 +1,5 @@
 //! A transaction's micro-operations as parsed from the event text, and predicates on a single transaction.
-use super::explain::{list, Explainer, Raw};
+use super::explain::{Explainer, Raw, list};
 use crate::events::{Events, Kind};
 
 /// A transaction as parsed from the event text.

@@ -1,9 +1,9 @@
 //! Justifications of the edges between transactions, derived from the event text alone.
-use super::explain::{list, plain, short, Evidence, Explainer, Raw, Reason};
+use super::explain::{Evidence, Explainer, Raw, Reason, list, plain, short};
 use super::graph::{PROCESS, REALTIME, RW, WR, WW};
 use super::history::NONE;
 use super::versions::Precedes;
-use crate::events::{moment, Events, Kind};
+use crate::events::{Events, Kind, moment};
 
 impl<'a, E: Events> Explainer<'a, E> {
     /// Explains why the transaction `path[0]` precedes the transaction `to`. Both wrote `key`.

@@ -4,12 +4,12 @@
 //! other transactions: the reads of keys that it has not written yet.
 use super::bipartite::connect;
 use super::compressed_rows::Rows;
-use super::finding::{some, Dependencies, Finding};
+use super::finding::{Dependencies, Finding, some};
 use super::graph::{Edge, RW, WR, WW};
-use super::history::{Status, Txns, NONE};
+use super::history::{NONE, Status, Txns};
 use super::internal;
 use super::orders::Orders;
-use super::versions::{infer, Assumptions, Precedes};
+use super::versions::{Assumptions, Precedes, infer};
 use super::write_index::Writes;
 
 /// The versions of all registers. A written version has the same number as its write. The initial versions, one per
@@ -84,11 +84,7 @@ impl Registers {
 
     /// Returns the version that a read saw, or `NONE` if the value was never written.
     pub fn seen(&self, key: u32, value: u32) -> u32 {
-        if value == NONE {
-            self.writes.len() as u32 + key
-        } else {
-            self.writes.find(key, value)
-        }
+        if value == NONE { self.writes.len() as u32 + key } else { self.writes.find(key, value) }
     }
 
     /// Calls `touched` once for each key that the transaction accessed. Passes the first and last versions accessed,

@@ -2,7 +2,7 @@
 use std::time::Instant;
 
 use super::graph::{Edge, PROCESS, WR};
-use super::history::{Status, Txns, NONE};
+use super::history::{NONE, Status, Txns};
 use super::order_search::Order;
 use super::orders::Orders;
 use super::parser::elements;
@@ -50,7 +50,7 @@ impl<'a> Sessions<'a> {
         let initial = txns.len() as u32;
         let mut previous = vec![NONE; txns.len()];
         if order != Order::Nothing {
-            for (txn, &next) in orders.process.iter().enumerate().filter(|(_, &next)| next != NONE) {
+            for (txn, &next) in orders.process.iter().enumerate().filter(|&(_, &next)| next != NONE) {
                 previous[next as usize] = txn as u32;
             }
             for edge in orders.extra.iter().filter(|edge| is_node[edge.to as usize]) {

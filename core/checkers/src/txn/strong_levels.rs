@@ -1,8 +1,8 @@
 //! Exact checks of serializability and snapshot isolation for transactions on registers. A violation comes with a
 //! proof.
 use super::explain::{Anomaly, Explainer};
-use super::history::{Txns, NONE};
-use super::order_search::{minimal, solve, Answer, Effort, Facts, Isolation, Order, Problem};
+use super::history::{NONE, Txns};
+use super::order_search::{Answer, Effort, Facts, Isolation, Order, Problem, minimal, solve};
 use super::orders::Orders;
 use super::register::Registers;
 use crate::events::Events;

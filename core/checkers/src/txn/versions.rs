@@ -11,9 +11,9 @@
 //! is quadratic, so only their transitive reduction is stored. Sorting finds the reduction. In the reduction, the
 //! number of edges per version is bounded by the number of concurrent transactions.
 use super::components::components;
-use super::finding::{some, Finding};
+use super::finding::{Finding, some};
 use super::graph::{Edge, Graph, Masked, WW};
-use super::history::{Status, Txns, NONE};
+use super::history::{NONE, Status, Txns};
 use super::orders::Orders;
 use super::register::Registers;
 

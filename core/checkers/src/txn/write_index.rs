@@ -1,5 +1,5 @@
 //! An index of all writes by key and value.
-use super::history::{Status, Txns, NONE};
+use super::history::{NONE, Status, Txns};
 use crate::events::Malformed;
 
 /// All writes, numbered and indexed.

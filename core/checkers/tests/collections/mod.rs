@@ -4,8 +4,8 @@
 use crate::collections::Report;
 use crate::events::Kind;
 
-use crate::tests::common::table::Table;
 use crate::tests::common::Random;
+use crate::tests::common::table::Table;
 
 pub const NEVER: i64 = i64::MAX;
 
@@ -32,11 +32,7 @@ impl Draft {
 
     /// When it had certainly ended.
     pub fn end(&self) -> i64 {
-        if self.kind == Kind::Ok {
-            self.ret
-        } else {
-            NEVER
-        }
+        if self.kind == Kind::Ok { self.ret } else { NEVER }
     }
 }
 

@@ -143,11 +143,7 @@ impl Source<'_> {
     }
 
     fn found(&mut self) -> Value {
-        if self.random.chance(self.corrupt) {
-            self.random.pick(&self.seen)
-        } else {
-            self.state
-        }
+        if self.random.chance(self.corrupt) { self.random.pick(&self.seen) } else { self.state }
     }
 
     fn add(&mut self, history: &mut RegisterHistory, id: u32, at: i64) {

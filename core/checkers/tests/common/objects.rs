@@ -1,6 +1,6 @@
 //! Random histories of objects of any type, and an exhaustive oracle for them.
-use crate::model::Timed;
 use crate::model::NEVER;
+use crate::model::Timed;
 use crate::models::{Call, Model, Readable};
 use crate::objects::Object;
 

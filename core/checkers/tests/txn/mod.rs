@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::events::{Events, Kind};
-use crate::txn::{check_appends, check_registers, Assumptions, Bounds, Level, Report};
+use crate::txn::{Assumptions, Bounds, Level, Report, check_appends, check_registers};
 
 pub use crate::tests::common::Random;
 
@@ -170,11 +170,7 @@ type State = Vec<Vec<u32>>;
 
 /// Whether a read is that of a key to which these values were written.
 fn shows(seen: &[u32], written: &[u32], is_lists: bool) -> bool {
-    if is_lists {
-        seen == written
-    } else {
-        seen.last() == written.last()
-    }
+    if is_lists { seen == written } else { seen.last() == written.last() }
 }
 
 /// The state after a transaction, if its reads are those of `state`. Reads of those that did not complete are unknown.

@@ -179,7 +179,7 @@ impl<'a> Table<'a> {
         std::str::from_utf8(&self.bytes[self.items(field, 1)?]).map_err(|_| Broken)
     }
 
-    pub fn tables(&self, field: usize) -> Result<impl Iterator<Item = Result<Table<'a>>>> {
+    pub fn tables(&self, field: usize) -> Result<impl Iterator<Item = Result<Table<'a>>> + use<'a>> {
         let bytes = self.bytes;
         Ok(self.items(field, 4)?.step_by(4).map(move |place| Table::pointed_to(bytes, place)))
     }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::io::{Result, Write};
 use std::ops::Range;
 
-use super::{message, Column};
+use super::{Column, message};
 
 /// The marker that begins every message.
 pub const CONTINUATION: [u8; 4] = [0xff; 4];
@@ -90,8 +90,8 @@ fn push_buffers<'a>(column: &Column<'a>, rows: Range<usize>, buffers: &mut Vec<C
 
 fn little_endian<'a, T: Copy, const SIZE: usize>(numbers: &[T], to_bytes: impl Fn(T) -> [u8; SIZE]) -> Cow<'a, [u8]> {
     let mut bytes = vec![0; numbers.len() * SIZE];
-    for (place, &number) in bytes.chunks_exact_mut(SIZE).zip(numbers) {
-        place.copy_from_slice(&to_bytes(number));
+    for (place, &number) in bytes.as_chunks_mut().0.iter_mut().zip(numbers) {
+        *place = to_bytes(number);
     }
     Cow::Owned(bytes)
 }

@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::mem::MaybeUninit;
 
 use super::*;
-use crate::read::{read, Format};
+use crate::read::{Format, read};
 
 fn history(text: &str, format: Format) -> Arc<History> {
     Arc::new(read(text.as_bytes(), Some(format)).expect("it is a history"))

@@ -7,13 +7,13 @@ use std::collections::HashMap;
 use std::io::Read;
 
 use super::cursor::quote;
-use super::events::{parse_integer, Events};
+use super::events::{Events, parse_integer};
 use super::source::Source;
 use super::transactions::{self, Access};
 use crate::error::{Error, Result};
 use crate::history::History;
 use crate::kind::Kind;
-use crate::limits::{exceeded, EVENT_BYTES_MAX};
+use crate::limits::{EVENT_BYTES_MAX, exceeded};
 use crate::note::Correction;
 
 /// Returns whether the first non-empty line has the form `r(KEY,VALUE,SESSION,TRANSACTION)` or `w(...)`.

@@ -6,9 +6,9 @@
 
 use std::io::Read;
 
-use super::arrow_batch::{damaged, Columns, Layout};
+use super::arrow_batch::{Columns, Layout, damaged};
 use super::source::Source;
-use crate::arrow::message::{body_bytes, Message};
+use crate::arrow::message::{Message, body_bytes};
 use crate::arrow::stream::{CONTINUATION, PREFIX_BYTES};
 use crate::error::{Error, Result};
 use crate::history::{History, Provenance};

@@ -9,7 +9,7 @@ use crate::columns::Text;
 use crate::error::{Error, Result};
 use crate::history::EVENTS_MAX;
 use crate::kind::Kind;
-use crate::limits::{exceeded, CELL_BYTES_MAX};
+use crate::limits::{CELL_BYTES_MAX, exceeded};
 
 /// The columns of a stream, in schema order.
 pub struct Layout {
@@ -136,7 +136,7 @@ impl<'a> Part<'a> {
 
     fn append_ints(&mut self, column: &mut Vec<i64>) -> Result<()> {
         let data = self.next_sized(8)?;
-        column.extend(data.chunks_exact(8).map(|bytes| <[u8; 8]>::try_from(bytes).map_or(0, i64::from_le_bytes)));
+        column.extend(data.as_chunks().0.iter().copied().map(i64::from_le_bytes));
         Ok(())
     }
 
@@ -163,8 +163,7 @@ impl<'a> Part<'a> {
             return Err(self.damaged("a batch is truncated"));
         };
         let text = std::str::from_utf8(data).map_err(|_| self.damaged("text that is not UTF-8"))?;
-        let mut offsets =
-            offsets.chunks_exact(4).map(|bytes| <[u8; 4]>::try_from(bytes).map_or(0, u32::from_le_bytes) as usize);
+        let mut offsets = offsets.as_chunks().0.iter().map(|&bytes| u32::from_le_bytes(bytes) as usize);
         let mut start = offsets.next().unwrap_or_default();
         for (row, end) in offsets.enumerate() {
             let present = validity.get(row / 8).is_none_or(|bits| bits >> (row % 8) & 1 == 1);

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::json::{push_char_escape, push_unit_escape};
-use crate::limits::{exceeded, EVENT_BYTES_MAX};
+use crate::limits::{EVENT_BYTES_MAX, exceeded};
 use crate::note::{Correction, Corrections};
 
 #[derive(Debug)]

@@ -18,9 +18,9 @@ use super::source::Source;
 use super::transactions::{self, Access, Json};
 use crate::error::{Error, Result};
 use crate::history::History;
-use crate::json::{items, member, DEPTH_MAX};
+use crate::json::{DEPTH_MAX, items, member};
 use crate::kind::Kind;
-use crate::limits::{exceeded, EVENT_BYTES_MAX};
+use crate::limits::{EVENT_BYTES_MAX, exceeded};
 use crate::note::Correction;
 
 /// Returns whether a file begins like `history.bincode`, with five integers and a string.

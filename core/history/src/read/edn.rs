@@ -5,8 +5,8 @@ use std::io::Read;
 
 use super::cursor::{Cursor, Step, Stop};
 use super::edn_value::{keyword, push_value, skip_blank, skip_tag, token};
-use super::events::{digits, Draft, Events, Field};
-use super::frame::{skip_line, Frame};
+use super::events::{Draft, Events, Field, digits};
+use super::frame::{Frame, skip_line};
 use super::marks::phase_of;
 use super::rebalances;
 use super::source::Source;

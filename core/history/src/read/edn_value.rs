@@ -12,7 +12,7 @@ use memchr::memchr;
 
 use super::cursor::{Cursor, Step, Stop};
 use super::json::push_decimal;
-use crate::json::{push_escaped, push_string, sort_set, Members, DEPTH_MAX};
+use crate::json::{DEPTH_MAX, Members, push_escaped, push_string, sort_set};
 use crate::note::Correction;
 
 /// A lookup table of the bytes that end a token.
@@ -439,11 +439,7 @@ mod tests {
     fn lists_of_integers_are_read_as_their_items_are() {
         let items = ["0", "7", "10", "00", "01", "-1", "1N", "1.5", "1/2", "x", ":k", "[1 2]", "(3)", "", " ", ","];
         let one = |item: &str| {
-            if item.trim_matches([' ', ',']).is_empty() {
-                Some(None)
-            } else {
-                json(&format!("{item} ")).map(Some)
-            }
+            if item.trim_matches([' ', ',']).is_empty() { Some(None) } else { json(&format!("{item} ")).map(Some) }
         };
         for a in items {
             for b in items {

@@ -36,16 +36,11 @@ impl Encoding {
             out.extend(bytes.iter().map(|&byte| if byte == b'\r' && self == Encoding::Returns { b'\n' } else { byte }));
             return Ok(bytes.len());
         };
-        let unit = |pair: &[u8]| {
-            let pair = [pair[0], pair[1]];
-            if is_big_endian {
-                u16::from_be_bytes(pair)
-            } else {
-                u16::from_le_bytes(pair)
-            }
+        let unit = |&pair: &[u8; 2]| {
+            if is_big_endian { u16::from_be_bytes(pair) } else { u16::from_le_bytes(pair) }
         };
         let mut taken = 0;
-        for letter in char::decode_utf16(bytes.chunks_exact(2).map(unit)) {
+        for letter in char::decode_utf16(bytes.as_chunks::<2>().0.iter().map(unit)) {
             match letter {
                 Ok(letter) => {
                     out.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
@@ -53,7 +48,7 @@ impl Encoding {
                 }
                 Err(_) if taken + 4 > bytes.len() => break,
                 Err(_) => {
-                    return Err(Error::malformed("the file is damaged: it contains an incomplete UTF-16 sequence"))
+                    return Err(Error::malformed("the file is damaged: it contains an incomplete UTF-16 sequence"));
                 }
             }
         }

@@ -11,7 +11,7 @@ use super::source::Source;
 use super::words::{plain, respelled_function};
 use crate::columns::Columns;
 use crate::error::{Error, Result};
-use crate::history::{History, Provenance, EVENTS_MAX};
+use crate::history::{EVENTS_MAX, History, Provenance};
 use crate::json;
 use crate::kind::Kind;
 use crate::note::{Correction, Notes};

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::source::Source;
-use super::{cobra, etcd, jepsen, read, sniff, Format};
+use super::{Format, cobra, etcd, jepsen, read, sniff};
 use crate::error::{Error, Result};
 use crate::history::History;
 
@@ -29,11 +29,11 @@ pub fn open(path: &Path, format: Option<Format>) -> Result<History> {
     if !path.is_dir() {
         return read(File::open(path)?, format);
     }
-    if format.is_none_or(|format| format != Format::Cobra) {
-        if let Some(file) = file_in(path) {
-            let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            return Ok(read(File::open(&file)?, format).map_err(|error| in_file(&name, error))?.with_file(&name));
-        }
+    if format.is_none_or(|format| format != Format::Cobra)
+        && let Some(file) = file_in(path)
+    {
+        let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        return Ok(read(File::open(&file)?, format).map_err(|error| in_file(&name, error))?.with_file(&name));
     }
     let logs = cobra::logs(path)?;
     if logs.is_empty() {

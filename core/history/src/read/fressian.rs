@@ -11,9 +11,9 @@ use std::rc::Rc;
 
 use super::json::push_decimal;
 use crate::json::{
-    inside, items, name_of, push_float, push_int, push_string, push_unit_escape, sort_set, Members, DEPTH_MAX,
+    DEPTH_MAX, Members, inside, items, name_of, push_float, push_int, push_string, push_unit_escape, sort_set,
 };
-use crate::limits::{exceeded, EVENT_BYTES_MAX, WHOLE_BYTES_MAX};
+use crate::limits::{EVENT_BYTES_MAX, WHOLE_BYTES_MAX, exceeded};
 
 /// A decoding error, with its byte offset and message.
 pub struct Wrong(pub usize, pub String);

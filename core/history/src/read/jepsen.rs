@@ -20,7 +20,7 @@ use super::source::Source;
 use crate::error::{Error, Result};
 use crate::history::History;
 use crate::json::member;
-use crate::limits::{exceeded, WHOLE_BYTES_MAX};
+use crate::limits::{WHOLE_BYTES_MAX, exceeded};
 
 pub const MAGIC: &[u8] = b"JEPSEN";
 const HEADER_BYTES: usize = 28;
@@ -96,8 +96,8 @@ impl<'a> File<'a> {
     }
 
     fn block(&self, number: u64) -> Result<(u64, &'a [u8])> {
-        let entry = self.index.get(4..).unwrap_or_default().chunks_exact(12);
-        let offset = entry.filter(|entry| integer(entry, 0, 4) == Some(number)).find_map(|entry| integer(entry, 4, 8));
+        let entry = self.index.get(4..).unwrap_or_default().as_chunks::<12>().0.iter();
+        let offset = entry.filter(|entry| integer(*entry, 0, 4) == Some(number)).find_map(|entry| integer(entry, 4, 8));
         self.block_at(offset.ok_or_else(|| damaged("its index lacks a block"))?)
     }
 
@@ -138,9 +138,11 @@ impl<'a> File<'a> {
                 }
                 Ok(())
             }
-            PIECES if levels_left > 0 => data.get(8..).unwrap_or_default().chunks_exact(12).try_for_each(|piece| {
-                self.push_events(integer(piece, 8, 4).unwrap_or_default(), out, seen, levels_left - 1)
-            }),
+            PIECES if levels_left > 0 => {
+                data.get(8..).unwrap_or_default().as_chunks::<12>().0.iter().try_for_each(|piece| {
+                    self.push_events(integer(piece, 8, 4).unwrap_or_default(), out, seen, levels_left - 1)
+                })
+            }
             other => Err(damaged(&format!("expected a history block, got a block of type {other}"))),
         }
     }

@@ -1,7 +1,7 @@
 //! Validation of JSON, and conversion to canonical form while the JSON is copied into a column.
 
 use super::cursor::{Cursor, Step, Stop};
-use crate::json::{push_float, Members, DEPTH_MAX};
+use crate::json::{DEPTH_MAX, Members, push_float};
 use crate::note::Correction;
 
 /// Writes the canonical form of a complete JSON document, or returns an error message.

@@ -4,14 +4,14 @@ use std::io::Read;
 
 use super::cursor::{Cursor, Step};
 use super::events::{Draft, Events, Field};
-use super::frame::{skip_line, Frame};
+use super::frame::{Frame, skip_line};
 use super::json::{another, push_string, push_value, skip_blank, skip_colon};
 use super::marks::phase_of;
 use super::rebalances;
 use super::source::Source;
 use crate::error::Result;
 use crate::history::History;
-use crate::json::{inside, DEPTH_MAX};
+use crate::json::{DEPTH_MAX, inside};
 
 /// The comment prefixes that are accepted in JSON files.
 pub const COMMENTS: [&str; 2] = ["//", "# "];

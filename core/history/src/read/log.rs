@@ -19,7 +19,7 @@ use super::events::{Draft, Events, Field};
 use super::source::Source;
 use crate::error::{Error, Result};
 use crate::history::History;
-use crate::json::{push_string, DEPTH_MAX};
+use crate::json::{DEPTH_MAX, push_string};
 use crate::kind::Kind;
 use crate::note::Correction;
 

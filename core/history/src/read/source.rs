@@ -4,7 +4,7 @@ use std::io::Read;
 
 use super::encoding::Encoding;
 use crate::error::{Error, Result};
-use crate::limits::{exceeded, EVENT_BYTES_MAX, WHOLE_BYTES_MAX};
+use crate::limits::{EVENT_BYTES_MAX, WHOLE_BYTES_MAX, exceeded};
 
 /// The number of bytes requested in one read.
 const PIECE_BYTES: usize = 1 << 20;
@@ -93,11 +93,7 @@ impl<R: Read> Source<R> {
         into.try_reserve_exact(wanted).map_err(|_| Error::Io(std::io::ErrorKind::OutOfMemory.into()))?;
         let got = self.reader.by_ref().take(wanted as u64).read_to_end(into)?;
         self.ended = got < wanted;
-        if is_plain {
-            Ok(())
-        } else {
-            self.decode()
-        }
+        if is_plain { Ok(()) } else { self.decode() }
     }
 
     fn decode(&mut self) -> Result<()> {

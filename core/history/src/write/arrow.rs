@@ -4,7 +4,7 @@ use std::io::Write;
 
 use crate::arrow::stream::{write_batch, write_end, write_schema};
 use crate::error::Result;
-use crate::history::{chunks, History};
+use crate::history::{History, chunks};
 
 /// The maximum number of rows in one batch.
 const BATCH_ROWS: usize = 1 << 16;

@@ -10,7 +10,7 @@ use std::io::Write;
 use std::ops::Range;
 
 use crate::error::Result;
-use crate::history::{chunks, History};
+use crate::history::{History, chunks};
 
 pub use arrow::write_arrow;
 

@@ -2,8 +2,8 @@
 
 pub mod jepsen;
 
-use crate::read::{read, Format};
-use crate::write::{write_arrow, write_text, TextFormat};
+use crate::read::{Format, read};
+use crate::write::{TextFormat, write_arrow, write_text};
 use crate::{History, Kind, RecordError, Recorder, Result};
 
 pub type Put = fn(&mut Vec<u8>) -> std::result::Result<bool, RecordError>;
@@ -12,11 +12,7 @@ pub const NOTHING: Put = |_| Ok(false);
 
 /// The number of cases to run: `long` if `SPLITBRAIN_TEST_LONG=1` is set, otherwise `quick`.
 pub fn cases(quick: usize, long: usize) -> usize {
-    if std::env::var_os("SPLITBRAIN_TEST_LONG").is_some_and(|value| value == "1") {
-        long
-    } else {
-        quick
-    }
+    if std::env::var_os("SPLITBRAIN_TEST_LONG").is_some_and(|value| value == "1") { long } else { quick }
 }
 
 /// Reads bytes as this format.

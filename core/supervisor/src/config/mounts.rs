@@ -1,5 +1,5 @@
 //! The parts of the configuration that describe a node's file system.
-use super::{integer, required_text, texts, Container, Node};
+use super::{Container, Node, integer, required_text, texts};
 use serde_json::Value;
 
 /// A root file system that consists of read-only layers and a writable layer. All paths are on the host.

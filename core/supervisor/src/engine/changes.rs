@@ -7,9 +7,9 @@
 //! - `hits`: a fault that is aimed at a request has begun or ended.
 //! - `sdk`: a program has written to a file of the Antithesis SDKs. The next such line comes only after the command
 //!   `sdk` has collected the names of the files.
-use super::control::COMMAND;
 use super::Engine;
-use serde_json::{json, Value};
+use super::control::COMMAND;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -71,7 +71,7 @@ impl Engine {
             self.changes.subscriber = None;
             return;
         };
-        stream.received.extend(line.bytes().chain([b'\n']));
+        stream.received.extend(line.bytes().chain(*b"\n"));
         self.world.notify(client);
     }
 }

@@ -1,9 +1,9 @@
 //! Changes of a node's clocks. Deadlines and timers are stored as true times, so each change moves them.
+use super::Engine;
 use super::clock::{Dial, NodeClock};
 use super::threads::{State, WaitFor};
 use super::world::event_queue::Event;
 use super::world::object::Kind;
-use super::Engine;
 use std::collections::BTreeSet;
 
 /// A step of a clock, or a change of its rate, at the true time `now`.

@@ -3,7 +3,7 @@ use super::clock::NodeClock;
 use super::kernel::procfs::Status;
 use super::random::Random;
 use super::threads::{Process, State, Thread, WaitFor};
-use super::{launch::Launch, Engine};
+use super::{Engine, launch::Launch};
 use std::collections::BTreeMap;
 
 impl Engine {

@@ -2,6 +2,7 @@
 //!
 //! The node's mounts last for the whole simulation. Each start gets a new PID namespace, whose PID 1 is the first
 //! program or a small init process. Further programs and commands join that namespace, and die with its PID 1.
+use super::Engine;
 use super::disk::handles::{file_system_of, link_to, mount_of, pin};
 use super::kernel::listener::Place;
 use super::kernel::procfs::Status;
@@ -9,8 +10,7 @@ use super::launch::Launch;
 use super::syscalls::{Answer, Caller, Identity, Limits, Outcome::*};
 use super::threads::Process;
 use super::world::pipe::Pipe;
-use super::zygote::view::{memory_mounts, GENERATED, LINKS};
-use super::Engine;
+use super::zygote::view::{GENERATED, LINKS, memory_mounts};
 use crate::config::{Container, MountSource};
 use libc::*;
 use std::fs::{self, File};

@@ -1,13 +1,13 @@
 //! The control protocol, with which the harness sends JSON commands from inside the simulation. The crate documentation
 //! lists the commands.
-use super::clock::{NodeClock, MILLISECOND, START};
+use super::clock::{MILLISECOND, NodeClock, START};
 use super::schedule::Pause;
 use super::world::links::{Effect, Link, Shape};
 use super::world::object::Kind;
 use super::{Ending, Engine};
 use crate::config::Program;
 use crate::engine::collections::json_object;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 type Reply = Result<Value, String>;
 

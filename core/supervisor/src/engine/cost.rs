@@ -5,12 +5,12 @@
 //!
 //! The harness has only a limited allowance of free calls and reads. Otherwise, a loop that waits for time to pass
 //! would never end. The allowance is renewed whenever the harness blocks.
+use super::Engine;
 use super::arch::abi::{SYS_clock_gettime, SYS_getrusage, SYS_gettimeofday, SYS_time, SYS_times};
 use super::clock::code::STALL;
 use super::launch::Launch;
 use super::schedule::TIME_SLICE;
 use super::threads::EPOLLS;
-use super::Engine;
 
 /// The number of system calls that the harness can make without taking virtual time. The harness has an equal allowance
 /// of clock reads. Both allowances are renewed when the harness blocks.

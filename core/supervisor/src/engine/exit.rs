@@ -1,11 +1,11 @@
 //! Termination of threads and processes, whether they exit, receive a fatal signal or are killed by the harness.
 use super::kernel::{procfs, sys};
 use super::record::Record;
-use super::signals::{bit, Signals};
+use super::signals::{Signals, bit};
 use super::syscalls::processes::children::Relatives;
 use super::threads::{FutexKey, State};
 use super::{Ending, Engine};
-use libc::{SYS_wait4, SYS_waitid, SIGKILL};
+use libc::{SIGKILL, SYS_wait4, SYS_waitid};
 use std::time::{Duration, Instant};
 
 /// The maximum real time to wait for the kernel to finish an exit. An exit normally takes milliseconds.

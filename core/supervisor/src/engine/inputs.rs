@@ -1,12 +1,12 @@
 //! Tracking of the files that programs load, read or examine. A run records their paths, because its history depends on
 //! these files.
+use super::Engine;
 use super::arch::abi::*;
 use super::arch::cpu;
 use super::kernel::memory;
 use super::syscalls::Caller;
 use super::tracer::mappings;
 use super::tracer::sites::Sites;
-use super::Engine;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::SeqCst;

@@ -1,10 +1,10 @@
 //! Isolation of nodes from the host and from each other. The final report lists any isolation that was unavailable.
+use super::Engine;
 use super::disk::handles::{link_to, mount_of, pin};
 use super::kernel::{filter, root::Root};
 use super::record::Record;
 use super::syscalls::table::{self, Treatment};
-use super::zygote::{self, view::View, Zygote};
-use super::Engine;
+use super::zygote::{self, Zygote, view::View};
 use crate::config::Config;
 use std::fs::{self, File};
 use std::rc::Rc;

@@ -1,11 +1,11 @@
 //! Launching of programs through the zygote.
+use super::Engine;
 use super::control::COMMAND;
 use super::kernel::root::Root;
 use super::record::Record;
 use super::syscalls::{Answer, Caller, Outcome::*};
 use super::threads::WaitFor;
 use super::zygote::{Program, Role};
-use super::Engine;
 use crate::config;
 use std::os::unix::fs::MetadataExt;
 

@@ -1,13 +1,13 @@
 //! Finds the threads that wait on a TCP connection for a long time, so that a report can explain a hang.
 //!
 //! The main loop looks at the blocked threads at regular times. Looking changes nothing in the run.
+use super::Engine;
 use super::arch::abi;
 use super::clock::{SECOND, START};
 use super::threads::{State, Thread, WaitFor};
 use super::world::silence::{Awaited, Peer, Silence};
-use super::Engine;
 use crate::engine::collections::VecMap;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// Shorter waits are common in a healthy system.
 const WAIT_MIN: u64 = SECOND;

@@ -2,12 +2,12 @@
 //!
 //! A node reaches the host's files through links that it has made, and that are gone when the result is reused. Each
 //! path is therefore resolved at the time of its call. If a call cannot be described, the report has no list at all.
+use super::Engine;
 use super::arch::abi::*;
 use super::disk::handles::{link_target, link_to, path_of};
-use super::inputs::{absolute, input_of, Use, PATHS_MAX};
+use super::inputs::{PATHS_MAX, Use, absolute, input_of};
 use super::kernel::memory::{self, u32_at, u64_at};
 use super::syscalls::Caller;
-use super::Engine;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -226,8 +226,8 @@ fn interpreter_of(program: &File) -> Option<Vec<u8>> {
 fn offset_of_loader(head: &[u8]) -> Option<u64> {
     let header = head.get(..size_of::<Elf64_Ehdr>()).filter(|header| header.starts_with(b"\x7fELF\x02"))?;
     let (table, count) = (u64_at(header, 32) as usize, u32_at(header, 56) as u16);
-    let mut entries = head.get(table..)?.chunks_exact(size_of::<Elf64_Phdr>()).take(count.into());
-    entries.find(|entry| u32_at(entry, 0) == PT_INTERP).map(|entry| u64_at(entry, 8))
+    let mut entries = head.get(table..)?.as_chunks::<{ size_of::<Elf64_Phdr>() }>().0.iter().take(count.into());
+    entries.find(|entry| u32_at(*entry, 0) == PT_INTERP).map(|entry| u64_at(entry, 8))
 }
 
 fn read_part(file: &File, offset: u64) -> Option<Vec<u8>> {

@@ -4,9 +4,9 @@
 //! segments that a fault has held back arrive at random times (`world::tcp::staggering`). Each kind has its own random
 //! stream. A run that is limited to its first stalls or splits is therefore unchanged until the next one would be due,
 //! and a bisection finds the last one that a failure needs.
-use super::random::Random;
 use super::Engine;
-use serde_json::{json, Value};
+use super::random::Random;
+use serde_json::{Value, json};
 
 /// The number of bytes that a description quotes on each side of a place. The harness shows fewer, and searches
 /// all of them for pieces of secrets.

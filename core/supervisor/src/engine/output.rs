@@ -1,11 +1,11 @@
 //! Passes the programs' starts, exits and writes to the output log. See `world::output_log`.
+use super::Engine;
 use super::control::COMMAND;
-use super::disk::handles::id_of;
 use super::disk::OpenFile;
+use super::disk::handles::id_of;
 use super::kernel::memory::TRANSFER_MAX;
 use super::syscalls::Caller;
 use super::zygote::Program;
-use super::Engine;
 
 impl Engine {
     pub(super) fn log_start(&mut self, program: &Program) {

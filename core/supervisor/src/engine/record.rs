@@ -2,7 +2,7 @@
 //! problems.
 use super::clock::START;
 use super::random::mix;
-use super::syscalls::{table, Death, Request};
+use super::syscalls::{Death, Request, table};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufWriter, Write};

@@ -1,6 +1,6 @@
 //! Replaces the seed of a running simulation, so that a run can continue in another way from a given moment.
-use super::random::Random;
 use super::Engine;
+use super::random::Random;
 
 impl Engine {
     pub(super) fn reseed(&mut self, seed: u64) {

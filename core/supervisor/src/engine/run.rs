@@ -4,11 +4,11 @@ use super::kernel::listener::{Call, Place};
 use super::record::{Entry, Record};
 use super::schedule::Pause;
 use super::threads::State;
-use super::tracer::channel::Notice;
 use super::tracer::GET_CLOCK;
+use super::tracer::channel::Notice;
 use super::usage::Meter;
 use super::world::event_queue::Event;
-use super::{syscalls, Ending, Engine};
+use super::{Ending, Engine, syscalls};
 use std::os::fd::AsRawFd;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -59,7 +59,7 @@ impl Engine {
 
     /// Blocks until the running thread makes a system call, is preempted or exits.
     fn listen(&mut self, is_interrupted: &mut dyn FnMut() -> bool, meter: &mut Meter) {
-        if self.record.calls % CALLS_PER_CHECK == 0 && is_interrupted() {
+        if self.record.calls.is_multiple_of(CALLS_PER_CHECK) && is_interrupted() {
             self.ending = Some(Ending::Interrupted);
         }
         // The thread that the tracer is preparing, or 0. The tracer waits for that thread's injected calls, so no other

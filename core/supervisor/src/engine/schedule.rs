@@ -42,11 +42,7 @@ impl Schedule {
     }
     /// Returns the end of the current time slice, or `u64::MAX` if no other thread is runnable.
     pub fn slice_end(&self) -> u64 {
-        if self.ready.is_empty() {
-            u64::MAX
-        } else {
-            self.slice_start + TIME_SLICE
-        }
+        if self.ready.is_empty() { u64::MAX } else { self.slice_start + TIME_SLICE }
     }
     pub fn end_slice(&mut self) {
         self.slice_start = 0;

@@ -1,9 +1,9 @@
 //! The policy for shortcuts: which system calls a program may skip, and for how long. See `clock::shortcuts`.
-use super::clock::shortcuts::{BUFFERED, NO_DATA, NO_EVENTS};
+use super::Engine;
 use super::clock::MILLISECOND;
+use super::clock::shortcuts::{BUFFERED, NO_DATA, NO_EVENTS};
 use super::syscalls::Caller;
 use super::world::object::Kind;
-use super::Engine;
 
 /// The maximum virtual time for which a polling program may skip system calls.
 const SHORTCUT_WINDOW: u64 = 10 * MILLISECOND;

@@ -3,13 +3,13 @@
 //!
 //! The supervisor therefore marks each thread that may have a signal, and retries the thread's call. If the call would
 //! block again and the signal is still pending, the call ends as it does on Linux.
+use super::Engine;
 use super::arch::abi::*;
 use super::kernel::{memory, procfs::Status, sys};
 use super::syscalls::{Answer, Outcome};
 use super::threads::{State, Thread, WaitFor};
 use super::tracer::interrupts::Action;
 use super::world::object::Kind;
-use super::Engine;
 
 /// The kernel-internal errno that restarts a call if the signal's handler has `SA_RESTART`.
 const ERESTARTSYS: i32 = 512;

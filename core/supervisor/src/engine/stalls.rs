@@ -5,20 +5,20 @@
 //! steps of its request. Most calls are polls and reads, however, and stalling them all would only starve the load.
 //! Each *place* therefore gets about the same number of stalls, no matter how often threads pass it. A thread passes an
 //! atomic instruction only if the tracer happens to watch for it there; see `tracer::atomics`.
+use super::Engine;
 use super::arch::{abi::*, breakpoints};
 use super::clock::MILLISECOND;
 use super::collections::VecMap;
 use super::kernel::memory;
 use super::launch::Launch;
-use super::noise::{pause, quoted, QUOTED_BYTES};
+use super::noise::{QUOTED_BYTES, pause, quoted};
 use super::schedule::Pause;
 use super::syscalls::table;
 use super::threads::{State, Thread};
 use super::tracer::{atomics::Walk, atomics::Watch, interrupts::Action, mappings, mappings::Mapping};
 use super::world::event_queue::Event;
 use super::world::object::Kind;
-use super::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The calls that reach the supervisor only if threads may stall there. A cache is often filled after such a read.

@@ -8,19 +8,19 @@ use super::random::Random;
 use super::record::Record;
 use super::threads::{Process, State, Thread};
 use super::tracer::channel::{Channel, WakingSignal};
-use super::tracer::{watchdog, Tracer};
+use super::tracer::{Tracer, watchdog};
 use super::world::event_queue::Event;
 use super::world::links::{Latency, Links};
 use super::world::output_log::OutputLog;
 use super::world::{Node, World};
-use super::{isolation, Ending, Engine};
+use super::{Ending, Engine, isolation};
 use crate::config::Config;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::BufWriter;
 use std::rc::Rc;
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 // Each source of randomness has its own stream, so that an extra draw from one does not affect the others.
@@ -236,9 +236,5 @@ impl Engine {
 
 /// Converts a wait status to an exit code, as a shell does. Death by a signal yields 128 plus the signal number.
 fn exit_status(status: i32) -> i32 {
-    if libc::WIFEXITED(status) {
-        libc::WEXITSTATUS(status)
-    } else {
-        128 + libc::WTERMSIG(status)
-    }
+    if libc::WIFEXITED(status) { libc::WEXITSTATUS(status) } else { 128 + libc::WTERMSIG(status) }
 }

@@ -1,8 +1,8 @@
 //! The part of the sweep of requests that concerns threads: stalls, and the notices to the harness.
+use super::Engine;
 use super::arch::abi::*;
 use super::kernel::listener::Call;
 use super::schedule::Pause;
-use super::Engine;
 
 /// The calls with which a thread waits for a reply. It holds no interpreter lock there, so other threads keep running.
 const WAITS: [i64; 10] = [

@@ -1,7 +1,7 @@
 //! The supervisor's state for each process and thread.
 use super::arch::abi;
-use super::clock::streaks::{Streak, EXTRA_TIME_MAX};
 use super::clock::NodeClock;
+use super::clock::streaks::{EXTRA_TIME_MAX, Streak};
 use super::disk::OpenFile;
 use super::kernel::{listener::Call, root::Root};
 use super::random::Random;

@@ -1,12 +1,12 @@
 //! Periodic reports of what the nodes use of the host. The controller enforces quotas and shows progress with them.
 //!
 //! The reports follow real time, so nothing in a simulation may depend on them.
-use super::kernel::procfs;
-use super::syscalls::{table, Caller};
-use super::threads::State;
 use super::Engine;
+use super::kernel::procfs;
+use super::syscalls::{Caller, table};
+use super::threads::State;
 use crate::engine::collections::json_object;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 const FILE: &str = "usage.json";

@@ -1,7 +1,7 @@
 //! Blocking and waking of threads.
+use super::Engine;
 use super::threads::{State, WaitFor};
 use super::world::event_queue::Event;
-use super::Engine;
 
 impl Engine {
     /// Blocks a thread until the condition `wait` holds or the deadline passes.

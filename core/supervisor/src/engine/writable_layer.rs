@@ -2,8 +2,8 @@
 //!
 //! A mounted overlay may be changed only through its mount. That can remove what the container has added, but cannot
 //! restore a file of the image.
-use super::disk::handles::{link_to, mount_of, pin};
 use super::Engine;
+use super::disk::handles::{link_to, mount_of, pin};
 use crate::config::Image;
 use std::fs;
 use std::io::Result;

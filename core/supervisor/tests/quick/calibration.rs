@@ -1,5 +1,5 @@
 //! Tests of the cost of repeated clock reads.
-use crate::support::{chance, compile, is_possible, Folder, Simulation};
+use crate::support::{Folder, Simulation, chance, compile, is_possible};
 use serde_json::json;
 
 const CALIBRATIONS: &str = "monotonic: ends\nwall: ends\ncpu: ends\ncounter: ends\n";

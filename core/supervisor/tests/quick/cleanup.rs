@@ -1,5 +1,5 @@
 //! Tests that no process of a simulation outlives the supervisor.
-use crate::support::{is_possible, Folder, Simulation};
+use crate::support::{Folder, Simulation, is_possible};
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::time::{Duration, Instant};

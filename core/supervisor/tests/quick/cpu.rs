@@ -1,5 +1,5 @@
 //! Tests of the CPU model, the auxiliary vector and the vDSO.
-use crate::support::{compile, is_possible, Folder, Simulation};
+use crate::support::{Folder, Simulation, compile, is_possible};
 use std::process::Command;
 
 #[cfg(target_arch = "aarch64")]

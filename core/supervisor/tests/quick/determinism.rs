@@ -1,5 +1,5 @@
 //! Tests that the same seed reproduces a run exactly, and that a different seed does not.
-use crate::support::{check_determinism, compile, is_possible, python, Folder, Simulation};
+use crate::support::{Folder, Simulation, check_determinism, compile, is_possible, python};
 
 const PYTHON: &str = r#"
 import asyncio, os, random, subprocess, threading, time, uuid

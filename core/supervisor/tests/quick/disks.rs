@@ -1,6 +1,6 @@
 //! Tests of what a power loss keeps and loses after real system calls. `disk_script.c` describes the operations.
-use crate::power_cycles::{simulate, HELPERS};
-use crate::support::{is_possible, python, skip, Folder, Simulation};
+use crate::power_cycles::{HELPERS, simulate};
+use crate::support::{Folder, Simulation, is_possible, python, skip};
 use serde_json::json;
 use std::os::unix::fs::symlink;
 
@@ -190,8 +190,7 @@ files = reply.pop("files")
 print(reply, [file["file"] for file in files])
 print(do("power", node="n1", loses="most"))
 "#;
-    let expected =
-        "{'bytes': 5, 'file_system': 'unordered', 'kept_bytes': 0, 'kept_names': 0, 'more_files': 0, 'names': 2, \
+    let expected = "{'bytes': 5, 'file_system': 'unordered', 'kept_bytes': 0, 'kept_names': 0, 'more_files': 0, 'names': 2, \
         'reordered': True, 'reverted': ['rename old to new', 'create h'], 'torn_pages': 0} ['new', 'f', 'h']\n\
         {'error': 'loses: expected some or all, found \"most\"'}";
     check_on("unordered", "reply", script, expected);

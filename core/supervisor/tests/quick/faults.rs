@@ -1,6 +1,6 @@
 //! Tests of network, process, clock and disk faults, as observed by simulated programs.
-use crate::support::{is_possible, python, Folder, Simulation};
-use serde_json::{json, Value};
+use crate::support::{Folder, Simulation, is_possible, python};
+use serde_json::{Value, json};
 
 /// Python helpers for a test's harness program. `do` sends a control command.
 const HARNESS: &str = r#"

@@ -1,5 +1,5 @@
 //! Tests of the attributes of files, directory listings, locks, native AIO, and programs that use many files.
-use crate::support::{compile, is_possible, python, Folder, Simulation};
+use crate::support::{Folder, Simulation, compile, is_possible, python};
 
 fn check(name: &str, script: &str, expected: &str) {
     let Some(python) = is_possible().then(python).flatten() else { return };
@@ -38,6 +38,7 @@ print(os.stat(os.__file__).st_mtime == s.st_mtime, os.stat("/dev/shm").st_dev !=
 #[test]
 fn listings_have_a_fixed_order_and_inode_numbers_are_not_reused() {
     let script = r#"
+os.listdir()  # numbers `.` and `..`, as some versions of Python do at their start
 for name in ("10", "b", "9", "a"): open(name, "w").close()
 directory = os.open(".", os.O_RDONLY)
 print(os.listdir(directory), all(entry.inode() == entry.stat().st_ino for entry in os.scandir()))
@@ -46,7 +47,7 @@ print(os.listdir(directory), os.stat("c").st_ino - before, [entry.name for entry
 for number in range(1500): os.link("b", f"c/a-name-that-is-long-{number}")
 print(os.listdir("c") == [f"a-name-that-is-long-{number}" for number in range(1500)], os.stat("b").st_nlink)
 "#;
-    check("listings", script, "['9', 'a', 'b', '10'] True\n['9', 'b', 'c', '10'] 3 ['c']\nTrue 1501");
+    check("listings", script, "['9', 'a', 'b', '10'] True\n['9', 'b', 'c', '10'] 1 ['c']\nTrue 1501");
 }
 
 #[test]

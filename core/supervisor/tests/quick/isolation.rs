@@ -1,8 +1,8 @@
 //! Tests of the separation of nodes from the host, from each other and from the harness.
-use crate::support::{chance, compile, is_isolated, is_possible, needed, python, skip, Folder, Simulation};
-use serde_json::{json, Value};
+use crate::support::{Folder, Simulation, chance, compile, is_isolated, is_possible, needed, python, skip};
+use serde_json::{Value, json};
 use std::fs::Permissions;
-use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::process::Command;
 
 /// Returns the configuration of `n1`, with the additional `fields`, and of the harness.

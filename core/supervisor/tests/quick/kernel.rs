@@ -2,7 +2,7 @@
 //!
 //! `tests/programs/NAME.expected` holds the output of `NAME.c` on a real kernel. The output is stored because native
 //! runs depend on timing. To regenerate it, run the compiled program in an empty directory on an idle machine.
-use crate::support::{chance, compile, is_possible, Folder, Simulation};
+use crate::support::{Folder, Simulation, chance, compile, is_possible};
 
 fn compare(name: &str, expected: &str) {
     if !is_possible() {

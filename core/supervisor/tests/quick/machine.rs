@@ -1,5 +1,5 @@
 //! Tests of the simulated machine: network interfaces, host name, CPUs, memory and scheduling.
-use crate::support::{compile, is_possible, python, Folder, Simulation};
+use crate::support::{Folder, Simulation, compile, is_possible, python};
 
 #[test]
 fn interfaces_and_names() {

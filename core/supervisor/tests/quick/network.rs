@@ -1,5 +1,5 @@
 //! Tests of sockets and pipes: their behaviour on one node, and TCP connections under faults.
-use crate::support::{is_possible, python, Folder, Simulation};
+use crate::support::{Folder, Simulation, is_possible, python};
 
 /// Python helpers for the program on `harness`. `connect` opens a connection to a server on `n1`, and `at` evaluates an
 /// expression there, in which `s` is the server's end of the latest connection.

@@ -1,6 +1,6 @@
 //! Tests of noise: stalls of threads, splits of TCP data, and the arrival of held segments.
-use crate::support::{chance, compile, is_possible, python, Folder, Simulation};
-use serde_json::{json, Value};
+use crate::support::{Folder, Simulation, chance, compile, is_possible, python};
+use serde_json::{Value, json};
 
 fn parsed((report, text): (Value, String)) -> Value {
     assert_eq!(chance(&report), "{}");

@@ -1,5 +1,5 @@
 //! Tests of the kernel features that AddressSanitizer needs when a program exits.
-use crate::support::{chance, compile, is_possible, skip, Folder, Simulation};
+use crate::support::{Folder, Simulation, chance, compile, is_possible, skip};
 use std::process::Command;
 
 #[test]

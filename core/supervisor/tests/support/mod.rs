@@ -1,6 +1,6 @@
 //! Helpers for running programs in a simulation.
 #![allow(dead_code)] // each test binary uses a subset
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};

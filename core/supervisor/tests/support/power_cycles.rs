@@ -1,5 +1,5 @@
 //! Runs Python scripts that use `tests/programs/power_cycles.py`.
-use crate::support::{compile, python, Folder, Simulation};
+use crate::support::{Folder, Simulation, compile, python};
 use serde_json::json;
 
 pub const HELPERS: &str = include_str!("../programs/power_cycles.py");

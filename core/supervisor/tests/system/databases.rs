@@ -1,5 +1,5 @@
 //! Tests with real databases: leader election, data loss, recovery and deterministic replay.
-use crate::support::{is_possible, needed, python, skip, Folder, Simulation};
+use crate::support::{Folder, Simulation, is_possible, needed, python, skip};
 use std::path::Path;
 
 const HARNESS: &str = r#"

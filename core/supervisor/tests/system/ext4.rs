@@ -1,8 +1,8 @@
 //! Validates the disk model against ext4 on a loop device, in both directions. Every state that ext4 shows after a cut
 //! must be one that a simulated power loss produces. The worst simulated power loss must lose exactly what ext4 loses,
 //! and no simulated power loss may leave zeros where ext4 does not.
-use crate::power_cycles::{simulate, HELPERS};
-use crate::support::{compile, is_possible, needed, python, skip, Folder};
+use crate::power_cycles::{HELPERS, simulate};
+use crate::support::{Folder, compile, is_possible, needed, python, skip};
 use std::process::Command;
 
 /// Each script's operations before `syncfs` set the scene. `disk_script.c` describes the operations.

@@ -1,5 +1,5 @@
 //! Determinism tests for the Node.js, Java and Go runtimes.
-use crate::support::{check_determinism, is_possible, needed, Folder, Simulation};
+use crate::support::{Folder, Simulation, check_determinism, is_possible, needed};
 use serde_json::Value;
 use std::process::Command;
 

@@ -75,7 +75,7 @@ impl<'c, 'a> Claim<'c, 'a> {
         self.mentions.get(value).map_or(&[], Vec::as_slice)
     }
 
-    pub fn all(&self) -> impl DoubleEndedIterator<Item = Operation<'a>> + 'c {
+    pub fn all(&self) -> impl DoubleEndedIterator<Item = Operation<'a>> + use<'a, 'c> {
         let events = self.events;
         let rows: &'a [u32] = self.rows;
         rows.iter().map(move |&row| Operation::of(events, row))

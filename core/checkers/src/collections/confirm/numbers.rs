@@ -1,7 +1,7 @@
 //! Confirms the findings of the unique-ID, counter and bank checkers.
 use std::borrow::Cow;
 
-use super::claim::{confirm, nothing, Claim, Operation};
+use super::claim::{Claim, Operation, confirm, nothing};
 use crate::collections::bank::Bank;
 use crate::collections::object::Object;
 use crate::collections::report::Report;

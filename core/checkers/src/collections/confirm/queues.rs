@@ -1,5 +1,5 @@
 //! Confirms the findings of the queue checker.
-use super::claim::{confirm, ineffective_source, times, Claim, Operation, Roles};
+use super::claim::{Claim, Operation, Roles, confirm, ineffective_source, times};
 use crate::collections::object::Object;
 use crate::collections::queue::is_empty_error;
 use crate::collections::report::Report;
@@ -32,7 +32,7 @@ fn taken<'a>(op: &Operation<'a>) -> Vec<&'a str> {
     }
 }
 
-fn puts<'c, 'a>(claim: &Claim<'c, 'a>, value: &'c str) -> impl Iterator<Item = &'c Operation<'a>> {
+fn puts<'c, 'a>(claim: &Claim<'c, 'a>, value: &'c str) -> impl Iterator<Item = &'c Operation<'a>> + use<'c, 'a> {
     claim.of(value).iter().filter(move |op| op.f == "enqueue" && op.asked == Some(value) && !op.is_failed)
 }
 

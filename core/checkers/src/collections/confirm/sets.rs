@@ -1,7 +1,7 @@
 //! Confirms the findings of the set checkers.
 use std::cell::OnceCell;
 
-use super::claim::{confirm, ineffective_source, times, Claim, Operation, Roles};
+use super::claim::{Claim, Operation, Roles, confirm, ineffective_source, times};
 use crate::collections::object::Object;
 use crate::collections::report::Report;
 use crate::events::Events;

@@ -2,8 +2,8 @@
 use super::*;
 use crate::collections::bank::Bank;
 use crate::collections::log::CaughtUp;
-use crate::collections::object::whole;
 use crate::collections::object::Object;
+use crate::collections::object::whole;
 use crate::collections::report::Report;
 use crate::events::{Events, Kind};
 
@@ -24,11 +24,7 @@ impl Events for Rows {
         self.0[row / 2].4
     }
     fn kind(&self, row: usize) -> Kind {
-        if row % 2 == 0 {
-            Kind::Invoke
-        } else {
-            self.0[row / 2].1
-        }
+        if row.is_multiple_of(2) { Kind::Invoke } else { self.0[row / 2].1 }
     }
     fn f(&self, row: usize) -> &str {
         self.0[row / 2].0
@@ -38,7 +34,7 @@ impl Events for Rows {
     }
     fn value(&self, row: usize) -> Option<&str> {
         let (_, _, asked, answer, _) = self.0[row / 2];
-        Some(if row % 2 == 0 { asked } else { answer }).filter(|text| *text != "null")
+        Some(if row.is_multiple_of(2) { asked } else { answer }).filter(|text| *text != "null")
     }
     fn error(&self, _row: usize) -> Option<&str> {
         None

@@ -1,5 +1,5 @@
 //! Confirms the findings of the long fork, causal reverse and Adya G2 checkers.
-use super::claim::{confirm, ineffective_source, nothing, Claim, Operation, Roles};
+use super::claim::{Claim, Operation, Roles, confirm, ineffective_source, nothing};
 use crate::collections::object::Object;
 use crate::collections::report::Report;
 use crate::events::Events;

@@ -2,12 +2,12 @@
 //!
 //! A gap is a run of messages that no committed transaction is known to have consumed. Transactions with an unknown
 //! outcome may fill it, so a gap is a violation only if no choice of their outcomes does.
+use super::CaughtUp;
 use super::group::Group;
 use super::meter::Stop;
 use super::missing::unpolled;
-use super::model::{Fate, Log, Transaction, NONE};
+use super::model::{Fate, Log, NONE, Transaction};
 use super::outcomes::{self, Answer, Demand, Record};
-use super::CaughtUp;
 use crate::collections::report::Report;
 use crate::events::Events;
 use crate::intern::FastMap;

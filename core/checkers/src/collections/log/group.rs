@@ -1,9 +1,9 @@
 //! Checks that the committed transactions of the consumer group process every message once.
+use super::CaughtUp;
 use super::gaps;
 use super::meter::Stop;
-use super::model::{Fate, Log, Transaction, NONE};
+use super::model::{Fate, Log, NONE, Transaction};
 use super::steps::{Role, Steps};
-use super::CaughtUp;
 use crate::collections::report::Report;
 use crate::events::Events;
 

@@ -1,9 +1,9 @@
 //! Finds the messages of committed transactions that the polls outside the group never returned.
 //!
 //! A member of the group continues where another has stopped, so its polls do not show that a message is missing.
-use super::meter::Stop;
-use super::model::{Fate, Log, Transaction, NONE};
 use super::CaughtUp;
+use super::meter::Stop;
+use super::model::{Fate, Log, NONE, Transaction};
 use crate::collections::object::short;
 use crate::collections::report::Report;
 use crate::events::Events;

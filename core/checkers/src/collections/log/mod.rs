@@ -36,7 +36,7 @@ mod reports;
 mod steps;
 
 use super::confirm;
-use super::object::{whole, Object};
+use super::object::{Object, whole};
 use super::report::Report;
 use crate::events::{Events, Malformed};
 use crate::limits::Limits;

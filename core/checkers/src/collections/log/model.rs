@@ -4,11 +4,11 @@
 //! completion, which also serves as a time.
 use std::ops::Range;
 
-use super::meter::{vector_bytes, Meter};
+use super::meter::{Meter, vector_bytes};
 use super::steps::Role;
-use crate::collections::object::{short, Object};
+use crate::collections::object::{Object, short};
 use crate::events::Events;
-use crate::intern::{map_bytes, FastMap};
+use crate::intern::{FastMap, map_bytes};
 
 /// No row, message or transaction. As a time, it is later than every row.
 pub const NONE: u32 = u32::MAX;
@@ -162,11 +162,7 @@ impl<'o, 'a, E: Events> Log<'o, 'a, E> {
 
     /// Returns the completion that lists the steps of a transaction.
     pub fn answered_at(&self, transaction: &Transaction) -> u32 {
-        if transaction.is_acknowledged() {
-            transaction.acknowledged_at
-        } else {
-            self.completed_at(transaction.row)
-        }
+        if transaction.is_acknowledged() { transaction.acknowledged_at } else { self.completed_at(transaction.row) }
     }
 
     pub fn shown_at(&self, transaction: &Transaction) -> u32 {

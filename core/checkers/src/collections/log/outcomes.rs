@@ -2,9 +2,9 @@
 //!
 //! One transaction polls several logs, so a choice for one gap affects the others. That is an exact cover problem,
 //! which a SAT solver decides.
-use batsat::{lbool, BasicSolver, Lit, SolverInterface};
+use batsat::{BasicSolver, Lit, SolverInterface, lbool};
 
-use super::meter::{Meter, Stop, OUT_OF_TIME};
+use super::meter::{Meter, OUT_OF_TIME, Stop};
 use crate::intern::FastMap;
 
 /// The solver's memory for a literal, with its share of the clause, its watches and its variable.

@@ -10,11 +10,11 @@
 //! operation.
 use super::meter::Stop;
 use super::model::Log;
-use super::steps::{role, Polled, Role, Steps};
-use crate::collections::object::{short, Object, Op, Outcome};
+use super::steps::{Polled, Role, Steps, role};
+use crate::collections::object::{Object, Op, Outcome, short};
 use crate::collections::report::Report;
 use crate::collections::scan;
-use crate::events::{phase_mark, Events};
+use crate::events::{Events, phase_mark};
 use crate::intern::FastMap;
 
 /// The offset of the last message that a process polled from one key, and the row of that poll.

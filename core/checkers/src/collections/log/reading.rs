@@ -2,15 +2,15 @@
 //!
 //! Settling needs no iteration. What an indeterminate transaction polled was visible whether or not it committed, so
 //! one pass over all polls reaches the fixed point.
-use super::meter::{Meter, Stop};
-use super::model::{Fate, Frontier, Log, Message, Place, Transaction, NONE};
-use super::reports::{check_origin, Offsets};
-use super::steps::{role, Polled, Role, Sent, Steps};
 use super::LogOptions;
-use crate::collections::object::{short, Object, Op, Outcome};
+use super::meter::{Meter, Stop};
+use super::model::{Fate, Frontier, Log, Message, NONE, Place, Transaction};
+use super::reports::{Offsets, check_origin};
+use super::steps::{Polled, Role, Sent, Steps, role};
+use crate::collections::object::{Object, Op, Outcome, short};
 use crate::collections::report::Report;
 use crate::events::Events;
-use crate::intern::{map_bytes, FastMap};
+use crate::intern::{FastMap, map_bytes};
 
 /// Reads a history, and reports the anomalies that need only one or two reports of a message.
 pub fn read<'o, 'a, E: Events>(

@@ -1,10 +1,10 @@
 //! Checks each report of a message against its send, and against the earlier reports of its offset.
-use super::model::{Fate, Log, Place, NONE};
+use super::model::{Fate, Log, NONE, Place};
 use super::steps::Role;
 use crate::collections::object::short;
 use crate::collections::report::Report;
 use crate::events::Events;
-use crate::intern::{map_bytes, FastMap};
+use crate::intern::{FastMap, map_bytes};
 
 /// The first message that was reported for each key and offset, and the operation that reported it.
 #[derive(Default)]

@@ -1,6 +1,6 @@
 //! The role of an operation, and its sends and polls.
 use super::meter::Stop;
-use crate::collections::object::{short, Object, Op};
+use crate::collections::object::{Object, Op, short};
 use crate::collections::scan::{self, Broken};
 use crate::events::{Events, Malformed};
 
@@ -51,8 +51,7 @@ enum Step<'a> {
     Poll(Option<&'a str>),
 }
 
-const NEEDS: &str =
-    "an operation on logs is a list of [\"send\", key, message], completed as [\"send\", key, [offset, \
+const NEEDS: &str = "an operation on logs is a list of [\"send\", key, message], completed as [\"send\", key, [offset, \
                      message]], and of [\"poll\"], completed as [\"poll\", {key: [[offset, message], ...]}], not";
 
 /// The value of an invocation or a completion.

@@ -1,6 +1,6 @@
 //! Explanations of queue violations.
 use super::{Queue, ValueOp};
-use crate::collections::object::{short, Op};
+use crate::collections::object::{Op, short};
 use crate::events::Events;
 
 impl<E: Events> Queue<'_, '_, E> {

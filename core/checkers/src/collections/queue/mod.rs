@@ -19,7 +19,7 @@ mod explain;
 mod lost;
 
 use super::confirm;
-use super::object::{each_key, short, Object, Op, Outcome};
+use super::object::{Object, Op, Outcome, each_key, short};
 use super::report::Report;
 use super::scan;
 use crate::events::{Events, Malformed};

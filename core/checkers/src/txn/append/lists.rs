@@ -1,5 +1,5 @@
 //! The order of the appends to each list, taken from the longest read of that list.
-use super::super::history::{Status, Txns, NONE};
+use super::super::history::{NONE, Status, Txns};
 use super::super::parser::elements;
 use super::super::write_index::Writes;
 use crate::intern::{FastMap, Interner};

@@ -8,7 +8,7 @@ mod order;
 mod reads;
 
 use super::finding::Dependencies;
-use super::history::{Status, NONE};
+use super::history::{NONE, Status};
 use super::internal;
 use crate::intern::Interner;
 use crate::parallel;

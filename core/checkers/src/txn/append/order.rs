@@ -1,9 +1,9 @@
 //! Write-write and read-write dependencies from the version orders of lists.
 use super::super::bipartite::connect;
-use super::super::finding::{some, Dependencies, Finding};
+use super::super::finding::{Dependencies, Finding, some};
 use super::super::graph::{Edge, RW, WW};
-use super::super::history::{Mop, Status, NONE};
-use super::lists::{Lists, ELSEWHERE};
+use super::super::history::{Mop, NONE, Status};
+use super::lists::{ELSEWHERE, Lists};
 
 impl Lists<'_, '_> {
     /// Adds a write-write edge from each append to the next append of its key.

@@ -1,11 +1,11 @@
 //! Derives dependencies from the reads of lists, and finds anomalies in the lists that were read.
 use std::ops::Range;
 
-use super::super::finding::{some, Finding};
+use super::super::finding::{Finding, some};
 use super::super::graph::{Edge, RW, WR};
-use super::super::history::{Status, NONE};
+use super::super::history::{NONE, Status};
 use super::super::parser::elements;
-use super::lists::{Lists, ELSEWHERE};
+use super::lists::{ELSEWHERE, Lists};
 use crate::intern::Interner;
 
 /// The dependencies and findings from the reads of a range of transactions.

@@ -23,11 +23,7 @@ impl Events for Rows {
         self.0[row / 2].1
     }
     fn kind(&self, row: usize) -> Kind {
-        if row % 2 == 0 {
-            Kind::Invoke
-        } else {
-            self.0[row / 2].0
-        }
+        if row.is_multiple_of(2) { Kind::Invoke } else { self.0[row / 2].0 }
     }
     fn f(&self, _row: usize) -> &str {
         "txn"

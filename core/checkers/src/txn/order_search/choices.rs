@@ -1,6 +1,6 @@
 //! Records which combinations of writer orders are impossible, and uses a SAT solver to find a combination that avoids
 //! them.
-use batsat::{lbool, BasicSolver, Lit, SolverInterface, Var};
+use batsat::{BasicSolver, Lit, SolverInterface, Var, lbool};
 
 use super::problem::Problem;
 use crate::intern::FastMap;

@@ -3,7 +3,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use crate::intern::FastMap;
-use crate::txn::history::{Status, Txns, NONE};
+use crate::txn::history::{NONE, Status, Txns};
 use crate::txn::orders::Orders;
 use crate::txn::register::Registers;
 

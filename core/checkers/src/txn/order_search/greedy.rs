@@ -6,7 +6,7 @@
 //! The attempt is cheap. The resulting order is verified by checking that every read sees the last write. A history
 //! that passes is strictly serializable, so no weaker level needs checking.
 use crate::txn::compressed_rows::Rows;
-use crate::txn::history::{Status, Txns, NONE};
+use crate::txn::history::{NONE, Status, Txns};
 use crate::txn::orders::Orders;
 use crate::txn::register::Registers;
 

@@ -3,7 +3,7 @@ use std::time::Instant;
 
 use super::facts::{Facts, Order};
 use super::problem::{Isolation, Problem};
-use super::{solve, Answer, Effort};
+use super::{Answer, Effort, solve};
 
 /// Shrinks `members` to a subset that still has no valid order. Drops transactions from the end first, then from the
 /// start, and then in ever smaller chunks.

@@ -1,5 +1,5 @@
 //! The transactions to be ordered, and the known constraints on their order.
-use super::facts::{Facts, Order, INITIAL};
+use super::facts::{Facts, INITIAL, Order};
 use crate::txn::compressed_rows::Rows;
 use crate::txn::history::NONE;
 
@@ -154,11 +154,7 @@ impl Problem {
 
     #[inline]
     pub fn commit(&self, txn: u32) -> u32 {
-        if self.is_snapshot() {
-            2 * txn + 1
-        } else {
-            txn
-        }
+        if self.is_snapshot() { 2 * txn + 1 } else { txn }
     }
 
     #[inline]

@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use super::choices::Choices;
 use super::clocks::Clocks;
-use super::deadlocks::{wait_cycles, Wait};
+use super::deadlocks::{Wait, wait_cycles};
 use super::problem::Problem;
 use crate::intern::FastMap;
 use crate::txn::history::NONE;
@@ -137,11 +137,7 @@ impl<'a> Schedule<'a> {
     }
 
     fn due_of(&self, chain: u32) -> u64 {
-        if self.is_over(chain) {
-            u64::MAX
-        } else {
-            self.due[self.head[chain as usize] as usize]
-        }
+        if self.is_over(chain) { u64::MAX } else { self.due[self.head[chain as usize] as usize] }
     }
 
     fn sort(&mut self) {

@@ -3,7 +3,7 @@
 use super::{Edge, Proof, Refuted, Search};
 use crate::events::Events;
 use crate::txn::cycle_class::name_of_alternatives;
-use crate::txn::explain::{kind_name, plain, short, Anomaly, Step};
+use crate::txn::explain::{Anomaly, Step, kind_name, plain, short};
 use crate::txn::graph::{PROCESS, REALTIME, WR, WW};
 
 impl<'a, E: Events> Search<'_, 'a, E> {

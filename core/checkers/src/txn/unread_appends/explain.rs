@@ -2,10 +2,10 @@
 //!
 //! The explanation gives the cycle that each order would close. Every edge is confirmed from the events.
 use super::points::CHOSEN;
-use super::{choices_of, Steps};
+use super::{Steps, choices_of};
 use crate::events::Events;
 use crate::txn::cycle_class::name_of_alternatives;
-use crate::txn::explain::{kind_name, plain, Anomaly, Explainer, Reason, Step};
+use crate::txn::explain::{Anomaly, Explainer, Reason, Step, kind_name, plain};
 use crate::txn::graph::WW;
 
 impl<E: Events> Explainer<'_, E> {

@@ -21,10 +21,10 @@ use super::cycles::compact;
 use super::explain::Explainer;
 use super::graph::{Graph, Masked, RW, WR, WW};
 use super::history::NONE;
-use super::order_search::{reduced, Choice, Choices, Order};
+use super::order_search::{Choice, Choices, Order, reduced};
 use super::strong_levels::Strong;
 use crate::events::Events;
-use points::{Points, CHOSEN};
+use points::{CHOSEN, Points};
 
 /// A cycle. Each entry holds a transaction and the kind of the edge from that transaction to the next.
 type Steps = Vec<(u32, u8)>;

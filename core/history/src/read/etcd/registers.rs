@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Bound;
 
 use super::request::{Extent, Outcome, Range, Request, Step};
-use super::versions::{Versions, ABSENT};
+use super::versions::{ABSENT, Versions};
 use crate::error::Result;
 use crate::history::History;
 use crate::kind::Kind;
@@ -182,7 +182,7 @@ impl<'a> Converter<'a> {
         let last = listed.iter().max().copied();
         let keys = versions.keys.range::<str, _>((Bound::Included(range.start.as_str()), Bound::Unbounded));
         for (&name, key) in
-            keys.take_while(|(&name, _)| range.reaches(name) && (!outcome.has_more || Some(name) < last))
+            keys.take_while(|&(&name, _)| range.reaches(name) && (!outcome.has_more || Some(name) < last))
         {
             if !listed.contains(name) && key.first_put.is_some_and(|call| call <= request.end) {
                 self.push(request, name, Action::Read(ABSENT.to_owned()));

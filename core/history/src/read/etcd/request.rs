@@ -128,7 +128,7 @@ impl Request {
         }
         for condition in list(txn, "Conditions") {
             let is_other = is_set(condition, "ExpectedVersion") || member(condition, "ExpectedValue").is_some();
-            let revision = Some(integer(condition, "ExpectedRevision")?).filter(|_| !is_other);
+            let revision = (!is_other).then_some(integer(condition, "ExpectedRevision")?);
             self.conditions.push(Condition { key: text(condition, "Key")?, revision });
         }
         for (branch, name) in self.branches.iter_mut().zip(["OperationsOnSuccess", "OperationsOnFailure"]) {
@@ -245,7 +245,7 @@ fn text(json: &str, name: &str) -> Parsed<String> {
     text.ok_or_else(|| expected(&format!("a string for \"{name}\""), value))
 }
 
-fn list<'a>(json: &'a str, name: &str) -> impl Iterator<Item = &'a str> {
+fn list<'a>(json: &'a str, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     items(inside(field(json, name).unwrap_or_default().as_bytes())).filter_map(|item| std::str::from_utf8(item).ok())
 }
 

@@ -40,7 +40,7 @@ impl<'a> Versions<'a> {
         for request in requests {
             let revision = request.revision();
             all.last = all.last.max(revision);
-            all.acknowledged.extend(Some(revision).filter(|_| revision > 0 && request.has_written()));
+            all.acknowledged.extend((revision > 0 && request.has_written()).then_some(revision));
             let may_write = request.pending().any(|step| !matches!(step, Step::Get(_)));
             all.pending += i64::from(may_write || request.revoked_lease.is_some());
             request.pending().for_each(|step| all.add_write(step, request));

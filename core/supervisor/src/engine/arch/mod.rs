@@ -14,7 +14,7 @@
 #[cfg_attr(target_arch = "x86_64", path = "x86_64/mod.rs")]
 mod native;
 
-pub use native::{abi, breakpoints, clock_code, cpu, instructions, sites, vdso, with_traps, KnownPrograms};
+pub use native::{KnownPrograms, abi, breakpoints, clock_code, cpu, instructions, sites, vdso, with_traps};
 
 /// The kinds of instruction that the tracer tells apart when it single-steps a thread to find the atomic ones.
 #[derive(Debug, PartialEq)]

@@ -11,17 +11,17 @@
 //!   as cheap as a single request, and needs a run to calibrate it.
 mod cpu;
 
+use super::Engine;
 use super::clock::{MILLISECOND, SECOND};
 use super::schedule::Pause;
 use super::syscalls::Caller;
 use super::world::address::Address;
 use super::world::event_queue::Event;
-use super::world::traffic::framing::{Rejections, Reply};
 use super::world::traffic::Work;
-use super::Engine;
-use crate::engine::collections::{json_object, VecMap};
+use super::world::traffic::framing::{Rejections, Reply};
+use crate::engine::collections::{VecMap, json_object};
 use cpu::{Cpu, Job};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
 /// The work of a rejection, in answers. It is not free, so that enough retries can still exhaust a server.

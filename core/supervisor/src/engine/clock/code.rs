@@ -19,7 +19,7 @@ pub fn entry(index: usize) -> u64 {
     ADDRESS + 16 * index as u64
 }
 
-extern "C" {
+unsafe extern "C" {
     #[link_name = "splitbrain_clock_code"]
     static CODE: u8;
     #[link_name = "splitbrain_clock_code_end"]

@@ -1,5 +1,5 @@
 //! The relation between the true virtual time and what one of a node's clocks shows.
-use super::{code, Clock, PAGE};
+use super::{Clock, PAGE, code};
 use crate::engine::kernel::memory;
 
 const MILLION: i128 = 1_000_000;
@@ -14,11 +14,7 @@ pub enum NodeClock {
 impl NodeClock {
     /// Returns the clock that a timer follows. As on Linux, a duration is monotonic on every clock.
     pub fn of_timer(is_wall_clock: bool, is_absolute: bool) -> NodeClock {
-        if is_wall_clock && is_absolute {
-            NodeClock::Wall
-        } else {
-            NodeClock::Monotonic
-        }
+        if is_wall_clock && is_absolute { NodeClock::Wall } else { NodeClock::Monotonic }
     }
 }
 

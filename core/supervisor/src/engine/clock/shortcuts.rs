@@ -4,7 +4,7 @@
 //! descriptor would find no data or events, so the program can skip the call. The supervisor sets a hint when a call
 //! shows that the descriptor's object is empty. The supervisor clears the hint when the object changes. A hint is never
 //! stale: while a thread runs, an object can change only through that thread's own system calls.
-use super::{Clock, CALL_COST, NOW, OUTPUT, OUTPUT_LENGTH, PAGE, SHORTCUTS, SHORTCUTS_END};
+use super::{CALL_COST, Clock, NOW, OUTPUT, OUTPUT_LENGTH, PAGE, SHORTCUTS, SHORTCUTS_END};
 
 /// The hint that `read` would fail with `EAGAIN`.
 pub const NO_DATA: u8 = 1;

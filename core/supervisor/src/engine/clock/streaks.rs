@@ -9,7 +9,7 @@
 //! to read the clock is thus no slower in the long run than on a machine with a slow clock source.
 //!
 //! Go programs have no streaks, because Go's scheduler and garbage collector would cause them all the time.
-use super::{Clock, COST, EXTRA_TIME, MILLISECOND, SITES, STREAK, STREAK_MAX};
+use super::{COST, Clock, EXTRA_TIME, MILLISECOND, SITES, STREAK, STREAK_MAX};
 
 /// The virtual time that a clock read normally takes, in nanoseconds.
 pub const READ_COST: u64 = 25;

@@ -121,7 +121,7 @@ fn auxiliary_vector(tid: i32, mappings: &[Mapping]) -> Result<Vec<u8>> {
         return Ok(vector);
     }
     let mut vector = fs::read(format!("/proc/{tid}/auxv"))?;
-    for entry in vector.chunks_exact_mut(16).filter(|entry| u64_at(entry, 0) == libc::AT_SYSINFO_EHDR) {
+    for entry in vector.as_chunks_mut::<16>().0.iter_mut().filter(|entry| u64_at(*entry, 0) == libc::AT_SYSINFO_EHDR) {
         let address = u64_at(entry, 8);
         let region = mappings.iter().find(|mapping| (mapping.start..mapping.end).contains(&address));
         entry[8..].copy_from_slice(&region.map_or(address, |region| region.start).to_le_bytes());

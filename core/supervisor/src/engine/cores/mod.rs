@@ -5,7 +5,7 @@
 mod elf;
 
 use super::arch::GeneralRegisters;
-use super::clock::{code, PAGE, START};
+use super::clock::{PAGE, START, code};
 use super::tracer::mappings;
 use super::tracer::registers::{self, Registers};
 use super::{Ending, Engine};

@@ -2,10 +2,10 @@
 //! stays paused until the harness kills it, cuts its power or resumes it.
 use super::pages::pages_of;
 use super::{Activity, Disk, FileId, Scope};
-use crate::engine::collections::{json_object, VecMap};
-use crate::engine::triggers::{ACROSS_PAGES, DURING_SYNC};
 use crate::engine::Engine;
-use serde_json::{json, Value};
+use crate::engine::collections::{VecMap, json_object};
+use crate::engine::triggers::{ACROSS_PAGES, DURING_SYNC};
+use serde_json::{Value, json};
 use std::ops::Range;
 use std::path::Path;
 

@@ -21,10 +21,10 @@ use super::handles::{data_chunks, disable_read_ahead, is_zero, link_to, read_pad
 use super::loss::Loss;
 use super::pages::CHUNK;
 use super::{Disk, Scope, Sync, WHOLE};
+use crate::engine::Engine;
 use crate::engine::clock::{Clock, START};
 use crate::engine::kernel::root::Root;
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{BufWriter, Write};

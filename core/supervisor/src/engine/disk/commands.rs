@@ -3,11 +3,11 @@ use super::aim::{Aim, Moment};
 use super::faults::Impairment;
 use super::power::Loses;
 use super::{Disk, Outcome};
+use crate::engine::Engine;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::json_object;
 use crate::engine::random::Random;
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 type Reply = Result<Value, String>;
 

@@ -1,8 +1,8 @@
 //! The effect of a power loss on the data and the size of one file.
+use super::Stamp;
 use super::handles::read_padded;
 use super::loss::DataLoss;
 use super::pages::{Change, DirtyFile, PAGE, SECTOR};
-use super::Stamp;
 use crate::engine::random::Random;
 use std::fs::File;
 use std::io::Result;

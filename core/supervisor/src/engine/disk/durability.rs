@@ -4,7 +4,7 @@
 use super::ext4::COMMIT_AGE;
 use super::journal::{Action, Entry};
 use super::pages::DirtyFile;
-use super::{Disk, FileId, Stamp, MEMORY_MAX, WHOLE};
+use super::{Disk, FileId, MEMORY_MAX, Stamp, WHOLE};
 use crate::engine::clock::SECOND;
 use std::ops::Range;
 use std::path::{Path, PathBuf};

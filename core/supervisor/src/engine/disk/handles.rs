@@ -1,6 +1,6 @@
 //! Access to real files through descriptors, which may be `O_PATH` descriptors.
 use super::FileId;
-use super::{pages::PAGE, WHOLE};
+use super::{WHOLE, pages::PAGE};
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
 use std::io::{Error, ErrorKind, Result};

@@ -12,7 +12,7 @@ use std::fs::{self, File};
 use std::io::{Error, ErrorKind, Result};
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{symlink, MetadataExt};
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// The capacity of the journal. When the journal is full, the older half of its entries is committed.

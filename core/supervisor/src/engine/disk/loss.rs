@@ -2,7 +2,7 @@
 use super::FileId;
 use crate::config::FileSystem;
 use crate::engine::collections::VecSet;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::ops::Range;
 use std::path::PathBuf;
 

@@ -3,7 +3,7 @@
 //! The supervisor cannot observe stores through a mapping. It finds them by comparing the file with a copy, called the
 //! shadow. The comparison runs when a sync begins, when the power fails, and every few seconds.
 use super::handles::{data_chunks, disable_read_ahead, id_of, is_zero, path_of, read_padded};
-use super::pages::{pages_of, Change, Overwritten, CHUNK, PAGE};
+use super::pages::{CHUNK, Change, Overwritten, PAGE, pages_of};
 use super::{Disk, FileId, Stamp, WHOLE};
 use std::collections::BTreeMap;
 use std::fs::File;

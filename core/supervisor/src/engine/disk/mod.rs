@@ -34,7 +34,7 @@ pub use faults::{Access, Effect};
 pub use journal::{Action, Removed};
 pub use open_file::{Listing, OpenFile};
 pub use outcomes::{Activity, Choices, Outcome};
-pub use pages::{Resize, PAGE};
+pub use pages::{PAGE, Resize};
 pub use sharing::disks_of;
 
 use super::kernel::root::Root;

@@ -5,7 +5,7 @@
 use super::damage::{Pages, Progress};
 use super::handles::path_of;
 use super::journal::{Action, Entry};
-use super::pages::{pages_of, Change, DirtyFile, PAGE};
+use super::pages::{Change, DirtyFile, PAGE, pages_of};
 use super::{Disk, FileId, Stamp};
 use crate::engine::triggers::general_name;
 use std::ops::Range;
@@ -151,7 +151,7 @@ impl Disk {
         outcomes
     }
 
-    fn of_pages(&self, files: &[Unsynced]) -> impl Iterator<Item = Outcome> {
+    fn of_pages(&self, files: &[Unsynced]) -> impl Iterator<Item = Outcome> + use<> {
         let any = |holds: fn(&Unsynced) -> bool| files.iter().any(holds);
         let grows = |file: &DirtyFile| !file.uncommitted_sizes().is_empty() && !file.pages.is_empty();
         let choices = [

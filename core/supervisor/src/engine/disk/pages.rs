@@ -1,6 +1,6 @@
 //! The unsynced data of one file: the earlier contents of each dirty page, and the file's earlier sizes.
-use super::handles::{data_chunks, is_zero, read_padded};
 use super::Stamp;
+use super::handles::{data_chunks, is_zero, read_padded};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::Range;

@@ -1,6 +1,6 @@
 //! Simulated power loss. A random or chosen subset of the unsynced changes survives. The other changes are reverted in the real
 //! files.
-use super::damage::{damage, Chooser, Progress};
+use super::damage::{Chooser, Progress, damage};
 use super::handles::{id_of, link_to, reopen};
 use super::journal::{Action, Entry, Reverter};
 use super::loss::{FileLoss, Loss, Undone};

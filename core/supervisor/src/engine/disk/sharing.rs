@@ -1,8 +1,8 @@
 //! The disks of all nodes, and the syncs of volumes that several nodes mount.
 use super::{Disk, Scope, Sync};
 use crate::config::{Config, MountSource, Node};
-use crate::engine::collections::VecMap;
 use crate::engine::Engine;
+use crate::engine::collections::VecMap;
 use std::path::{Path, PathBuf};
 
 /// A directory that is also on another node's disk.

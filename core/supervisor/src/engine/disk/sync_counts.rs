@@ -1,8 +1,8 @@
 //! Counts the syncs of each process and file, so that the harness can tell a server's syncs from its neighbours'.
+use crate::engine::Engine;
 use crate::engine::syscalls::Caller;
 use crate::engine::world::stream::Stage;
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

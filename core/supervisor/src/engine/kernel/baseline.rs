@@ -3,6 +3,7 @@
 //! A program that finds a feature takes another path than one that does not, so its run would not replay on another
 //! kernel. Programs therefore get only what Linux 5.19, the oldest supported host, offers in any configuration. Where
 //! possible, a rule lists the known values, so that it also covers future kernels.
+#![allow(clippy::single_range_in_vec_init, reason = "a condition has a list of ranges, often of only one")]
 use crate::engine::arch::abi::*;
 use std::ops::RangeInclusive;
 

@@ -1,7 +1,7 @@
 //! The seccomp filter, which decides whether the kernel or the supervisor handles a system call.
 use super::baseline::{self, Rule};
 use crate::engine::arch::abi::AUDIT_ARCH;
-use libc::{sock_filter, sock_fprog, syscall, SYS_seccomp};
+use libc::{SYS_seccomp, sock_filter, sock_fprog, syscall};
 
 const ALLOW: u32 = 0x7fff_0000;
 const USER_NOTIF: u32 = 0x7fc0_0000;

@@ -2,7 +2,7 @@
 //!
 //! The supervisor can change neither the arguments of a call nor the offset of a program's descriptor. A write that
 //! begins below `RLIMIT_FSIZE`, however, ends at that limit without a signal, as it does on a disk that becomes full.
-use libc::{prlimit, rlimit, RLIMIT_FSIZE};
+use libc::{RLIMIT_FSIZE, prlimit, rlimit};
 use std::ptr::{null, null_mut};
 
 /// A limit on the size of the files that a process writes. Dropping it restores the previous limit.

@@ -12,7 +12,8 @@ use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 unsafe fn owned(result: impl Into<i64>) -> Result<OwnedFd> {
     match result.into() {
         ..0 => Err(Error::last_os_error()),
-        descriptor => Ok(OwnedFd::from_raw_fd(descriptor as i32)),
+        // SAFETY: the caller guarantees that nothing else owns the descriptor.
+        descriptor => Ok(unsafe { OwnedFd::from_raw_fd(descriptor as i32) }),
     }
 }
 

@@ -9,16 +9,16 @@ pub mod processes;
 mod refusals;
 
 pub use files::Files;
-pub use host::{container_files, Identity, Limits, SYS_FILES};
+pub use host::{Identity, Limits, SYS_FILES, container_files};
 pub use processes::semaphores::Semaphores;
 pub use refusals::{Death, Refusals, Request};
 
+use super::Engine;
 use super::clock::code::STALL;
 use super::kernel::{baseline, listener::Call};
 use super::stalls::FILE_READS;
 use super::threads::WaitFor;
 use super::zygote::{ATTACH_STDIO, NEXT_PROGRAM};
-use super::Engine;
 
 /// The outcome of a system call: a result, or the action that the supervisor takes next.
 pub enum Outcome {

@@ -5,11 +5,11 @@
 //! processes of its program too, so a failure to restart is not blamed on a refusal that the first start survived.
 use super::table::{self, Treatment};
 use super::{Answer, Caller};
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::clock::{MILLISECOND, SECOND, START};
 use crate::engine::record::Record;
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The virtual time that a process may take to die. It has room for 100,000 calls, and for the short sleeps of a Go

@@ -3,8 +3,8 @@
 //! A call is forwarded if it never blocks and reveals nothing about the host or real time. Unlisted calls fail with
 //! `ENOSYS`, as on an older kernel. Programs generally handle that error. `kernel::baseline` has the exceptions for
 //! single flags.
-use super::{descriptors, files, host, processes, Answer, Caller, Outcome};
-use crate::engine::{clock, tracer, zygote, Engine};
+use super::{Answer, Caller, Outcome, descriptors, files, host, processes};
+use crate::engine::{Engine, clock, tracer, zygote};
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, PartialEq, Debug)]

@@ -4,8 +4,8 @@
 //! much as a system call, so walks are few, and a hardware breakpoint then stops other threads at one of the sites.
 //! Only one thread runs at a time, so its third arrival at an address is the same moment in every replay.
 use super::channel::Notice;
-use super::{registers, resume, single_step, Tracer};
-use crate::engine::arch::{breakpoints, GeneralRegisters, Instruction};
+use super::{Tracer, registers, resume, single_step};
+use crate::engine::arch::{GeneralRegisters, Instruction, breakpoints};
 use crate::engine::collections::VecMap;
 use crate::engine::kernel::memory;
 use libc::*;
@@ -137,7 +137,7 @@ impl Tracer {
         let address = general.instruction_pointer();
         match breakpoints::classify(&memory::read(tid, address, CODE_BYTES)) {
             Instruction::SystemCall { length } if left.calls > 0 => {
-                return self.run_to(tid, address + length, Watch::Walk(Walk { calls: left.calls - 1, ..left }))
+                return self.run_to(tid, address + length, Watch::Walk(Walk { calls: left.calls - 1, ..left }));
             }
             Instruction::Repeated { length } => return self.run_to(tid, address + length, Watch::Walk(left)),
             Instruction::SystemCall { .. } | Instruction::Unsteppable => return resume(tid),

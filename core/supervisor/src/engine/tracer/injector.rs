@@ -1,7 +1,7 @@
 //! Execution of system calls in a program that has yet to run its first instruction.
 use super::registers;
-use crate::engine::arch::instructions::{BREAKPOINT, SYSTEM_CALL};
 use crate::engine::arch::GeneralRegisters;
+use crate::engine::arch::instructions::{BREAKPOINT, SYSTEM_CALL};
 use crate::engine::kernel::memory::{self, write_text_pages};
 use libc::*;
 use std::io::{Error, Result};

@@ -6,7 +6,7 @@
 use super::atomics::{Walk, Watch};
 use super::channel::{Channel, Notice};
 use super::spinning::{Finding, Inspection};
-use super::{registers, resume, single_step, Tracer};
+use super::{Tracer, registers, resume, single_step};
 use crate::engine::arch::GeneralRegisters;
 use crate::engine::collections::VecMap;
 use crate::engine::kernel::memory;
@@ -168,10 +168,10 @@ impl Tracer {
     /// Ends what the watchdog has begun with a thread that has stopped for another reason.
     pub(super) fn end_inspection(&self, tid: i32) {
         let mut state = self.channel.interrupts.state();
-        if state.stages.get(&tid).is_some_and(Stage::is_of_watchdog) {
-            if let Some(Stage::Stepping(inspection)) = state.stages.remove(&tid) {
-                inspection.end(tid);
-            }
+        if state.stages.get(&tid).is_some_and(Stage::is_of_watchdog)
+            && let Some(Stage::Stepping(inspection)) = state.stages.remove(&tid)
+        {
+            inspection.end(tid);
         }
     }
 

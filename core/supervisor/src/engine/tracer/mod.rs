@@ -19,7 +19,7 @@ pub mod watchdog;
 pub use setup::GET_CLOCK;
 pub use stack::auxv_file;
 
-use super::arch::{instructions, GeneralRegisters, KnownPrograms};
+use super::arch::{GeneralRegisters, KnownPrograms, instructions};
 use super::clock::Clock;
 use super::kernel::sys;
 use crate::engine::collections::VecMap;

@@ -1,6 +1,6 @@
 //! Access to the registers of traced threads. Only the tracer thread may use ptrace, and only on a stopped thread.
 use super::channel::Channel;
-use crate::engine::arch::{abi::*, GeneralRegisters};
+use crate::engine::arch::{GeneralRegisters, abi::*};
 use std::io::{Error, Result};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -44,9 +44,11 @@ pub(super) fn floating_point(tid: i32) -> [u8; FLOATING_POINT_SIZE] {
 ///
 /// Every bit pattern must be a valid `T`.
 unsafe fn read_set<T>(tid: i32, kind: c_int) -> Result<T> {
-    let mut registers: T = std::mem::zeroed();
+    // SAFETY: the caller guarantees that zeros are a valid `T`.
+    let mut registers: T = unsafe { std::mem::zeroed() };
     let mut buffer = iovec { iov_base: (&raw mut registers).cast(), iov_len: size_of::<T>() };
-    match ptrace(PTRACE_GETREGSET, tid, kind as usize, &mut buffer) {
+    // SAFETY: `buffer` describes `registers`, which may hold any bits.
+    match unsafe { ptrace(PTRACE_GETREGSET, tid, kind as usize, &mut buffer) } {
         0 if buffer.iov_len < size_of::<T>() => Err(Error::other("it is a 32-bit program")),
         0 => Ok(registers),
         _ => Err(Error::last_os_error()),

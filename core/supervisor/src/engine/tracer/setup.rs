@@ -2,9 +2,9 @@
 //! replaces the vDSO and the auxiliary vector, and traps the instructions that would reveal details of the host.
 use super::injector::Injector;
 use super::stack::Stack;
-use super::{mappings, Tracer};
-use crate::engine::arch::{abi::*, cpu, instructions, vdso, GeneralRegisters};
-use crate::engine::clock::{code::ADDRESS, PAGE};
+use super::{Tracer, mappings};
+use crate::engine::arch::{GeneralRegisters, abi::*, cpu, instructions, vdso};
+use crate::engine::clock::{PAGE, code::ADDRESS};
 use crate::engine::random::Random;
 use std::io::Result;
 use std::sync::atomic::Ordering::SeqCst;

@@ -4,7 +4,7 @@
 //! spinning thread at the same point of its cycle. The preemption is therefore deterministic, however many iterations
 //! have run. A loop that counts its iterations never repeats a state, so it is treated as a computation.
 use super::{registers, single_step};
-use crate::engine::arch::{instructions, GeneralRegisters};
+use crate::engine::arch::{GeneralRegisters, instructions};
 use crate::engine::kernel::memory;
 use libc::*;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -64,7 +64,7 @@ impl Stack {
 }
 
 /// Returns the words of the vector that replaces the vector `kernels`.
-fn fixed_vector(kernels: &VecMap<u64, u64>, vdso: u64) -> impl Iterator<Item = u64> {
+fn fixed_vector(kernels: &VecMap<u64, u64>, vdso: u64) -> impl Iterator<Item = u64> + use<> {
     let kept = |kind| (kind, kernels.get(&kind).copied().unwrap_or(0));
     let entries = [
         (if vdso == 0 { AT_IGNORE } else { AT_SYSINFO_EHDR }, vdso),
@@ -96,6 +96,7 @@ fn fixed_vector(kernels: &VecMap<u64, u64>, vdso: u64) -> impl Iterator<Item = u
 pub fn auxv_file(pid: i32) -> Option<Vec<u8>> {
     let vdso = vdso::OWN_ADDRESS?;
     let file = std::fs::read(format!("/proc/{pid}/auxv")).ok()?;
-    let kernels = file.chunks_exact(16).map(|entry| (memory::u64_at(entry, 0), memory::u64_at(entry, 8))).collect();
+    let kernels =
+        file.as_chunks::<16>().0.iter().map(|entry| (memory::u64_at(entry, 0), memory::u64_at(entry, 8))).collect();
     Some(fixed_vector(&kernels, vdso).flat_map(u64::to_le_bytes).collect())
 }

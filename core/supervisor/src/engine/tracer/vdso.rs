@@ -4,8 +4,8 @@
 //! shift every later mapping. The tracer therefore replaces these pages (see `arch::vdso`) with an image whose size and
 //! contents are fixed.
 use crate::engine::arch::abi::ELF_MACHINE;
-use crate::engine::arch::vdso::{jump_to, PREFIX, VERSION, VERSION_HASH};
-use crate::engine::clock::{code, PAGE};
+use crate::engine::arch::vdso::{PREFIX, VERSION, VERSION_HASH, jump_to};
+use crate::engine::clock::{PAGE, code};
 
 const NAME: &str = "linux-vdso.so.1";
 

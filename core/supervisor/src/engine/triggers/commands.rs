@@ -2,11 +2,11 @@
 use super::names::{Phase, Point};
 use super::starts::Starts;
 use super::sweep::{Departure, Sweep, Tries};
-use super::{Awaited, Hit, Order, Outcomes, Stage, Standing, ALLOWANCE};
+use super::{ALLOWANCE, Awaited, Hit, Order, Outcomes, Stage, Standing};
+use crate::engine::Engine;
 use crate::engine::disk::Outcome;
 use crate::engine::schedule::Pause;
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::ops::Range;
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

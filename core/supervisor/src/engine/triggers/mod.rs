@@ -7,11 +7,11 @@ mod names;
 mod starts;
 mod sweep;
 
-pub use names::{general_name, ACROSS_PAGES, DURING_SYNC};
+pub use names::{ACROSS_PAGES, DURING_SYNC, general_name};
 
+use super::Engine;
 use super::disk::{Activity, Choices};
 use super::syscalls::Caller;
-use super::Engine;
 use crate::engine::collections::{VecMap, VecSet};
 use names::{Event, Frequencies, Phase, Point, Trail, Visit};
 use starts::Starts;

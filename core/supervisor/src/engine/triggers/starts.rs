@@ -5,9 +5,9 @@
 //!
 //! A start script is not the system under test. Only the changes after the start's last `execve` are therefore points.
 use super::names::{Phase, Point};
+use crate::engine::Engine;
 use crate::engine::control::COMMAND;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 
 /// The number of events of a first start that are listed. Beyond that, a program mostly repeats itself.
 const EVENTS_MAX: usize = 2048;

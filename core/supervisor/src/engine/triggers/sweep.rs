@@ -209,7 +209,7 @@ mod tests {
         let (trail, frequencies) = (&Trail::default(), &Frequencies::default());
         let (outcomes, mut last_untried) = (["nothing".to_string(), "everything".to_string()], 0);
         let pass = |step: u64| {
-            let event = &Event::new("during-sync", if step % 1000 == 0 { "snapshot" } else { "log" });
+            let event = &Event::new("during-sync", if step.is_multiple_of(1000) { "snapshot" } else { "log" });
             let visit =
                 Visit { role: "db", event, phase: Phase::Serving, trail, frequencies, now: step * SECOND / 100 };
             let point = sweep.learn(&visit, &outcomes);

@@ -37,11 +37,7 @@ pub fn is_wildcard(ip: u32) -> bool {
     ip == WILDCARD || ip == WILDCARD_V6
 }
 pub fn wildcard_like(ip: u32) -> u32 {
-    if ip == WILDCARD_V6 || ip == LOOPBACK_V6 {
-        WILDCARD_V6
-    } else {
-        WILDCARD
-    }
+    if ip == WILDCARD_V6 || ip == LOOPBACK_V6 { WILDCARD_V6 } else { WILDCARD }
 }
 /// Returns the effective destination for `ip`. Traffic to a wildcard address goes to loopback.
 pub fn target(ip: u32) -> u32 {
@@ -61,11 +57,7 @@ pub fn source(to: u32, own: u32) -> u32 {
 }
 /// Returns the addresses on which a socket that is bound to `ip` receives traffic.
 pub fn accepted_addresses(ip: u32, addressing: Addressing) -> Vec<u32> {
-    if ip == WILDCARD_V6 && !addressing.only_v6 {
-        vec![WILDCARD_V6, WILDCARD]
-    } else {
-        vec![ip]
-    }
+    if ip == WILDCARD_V6 && !addressing.only_v6 { vec![WILDCARD_V6, WILDCARD] } else { vec![ip] }
 }
 
 /// Converts an IPv6 address to the internal form. Returns `None` if no node can have that address.

@@ -1,6 +1,6 @@
 //! The data that accompanies a message's bytes: descriptors, credentials and IP header fields.
-use super::address::SocketAddress;
 use super::World;
+use super::address::SocketAddress;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! Read and write operations that are common to pipes and sockets.
+use super::World;
 use super::ancillary::{Ancillary, Delivery};
 use super::object::Kind;
-use super::World;
 
 impl World {
     /// Receives up to `count_max` bytes. Fails with `EAGAIN` if the call would block. A stream socket blocks until it

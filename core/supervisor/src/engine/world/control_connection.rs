@@ -1,8 +1,8 @@
 //! The supervisor's end of the connections that carry commands, Maelstrom messages and DNS queries.
+use super::World;
 use super::address::Address;
 use super::event_queue::Event;
 use super::object::Kind;
-use super::World;
 
 impl World {
     /// Returns whether the supervisor itself accepts the connections to `address`.

@@ -1,12 +1,12 @@
 //! Datagram sockets: UDP, Unix and netlink.
-use super::address::{is_loopback, is_wildcard, source, target, Address, SocketAddress, LOOPBACK_V6, WILDCARD_V6};
+use super::World;
+use super::address::{Address, LOOPBACK_V6, SocketAddress, WILDCARD_V6, is_loopback, is_wildcard, source, target};
 use super::ancillary::{Ancillary, Delivery, IpFields};
 use super::links::{Link, Packet};
 use super::maelstrom;
-use super::object::{when, Kind, ERROR, HANG_UP, IN, OUT, PEER_SHUT};
+use super::object::{ERROR, HANG_UP, IN, Kind, OUT, PEER_SHUT, when};
 use super::ports::Protocol;
-use super::socket::{charge, Socket};
-use super::World;
+use super::socket::{Socket, charge};
 use libc::*;
 use std::collections::VecDeque;
 

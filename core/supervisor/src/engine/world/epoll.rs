@@ -1,6 +1,6 @@
 //! Epoll instances, which report watched objects in the order in which they became ready.
-use super::object::{Kind, Watch, ERROR, HANG_UP};
 use super::World;
+use super::object::{ERROR, HANG_UP, Kind, Watch};
 use std::collections::{BTreeMap, VecDeque};
 
 const EDGE: u32 = libc::EPOLLET as u32;

@@ -1,6 +1,6 @@
 //! Inotify instances. The kernel detects file changes, and the supervisor decides when a program is notified.
-use super::object::Kind;
 use super::World;
+use super::object::Kind;
 use crate::engine::kernel::sys;
 use std::fs::File;
 use std::io::Read;

@@ -1,9 +1,9 @@
 //! The loopback addresses through which commands reach other nodes: published ports, and the harness's endpoint.
-use super::address::{is_loopback, wildcard_like, Address, LOOPBACK, LOOPBACK_V6};
+use super::World;
+use super::address::{Address, LOOPBACK, LOOPBACK_V6, is_loopback, wildcard_like};
 use super::links::Link;
 use super::ports::Protocol;
 use super::stream::{Stage, Stream};
-use super::World;
 use std::net::IpAddr;
 
 /// The address at which the commands of every node reach the harness, if the harness listens there: 127.0.0.253:80.

@@ -1,6 +1,6 @@
 //! The network interfaces and routes of a node. A node has loopback, and one Ethernet interface to the other nodes.
-use super::address::{to_v6, LOOPBACK};
 use super::World;
+use super::address::{LOOPBACK, to_v6};
 use libc::*;
 
 pub struct Interface {
@@ -177,10 +177,6 @@ impl World {
             _ => {}
         }
         let end = new(NLMSG_DONE as u16).with(&[0; 4]).end();
-        if list.is_empty() {
-            vec![end]
-        } else {
-            vec![list, end]
-        }
+        if list.is_empty() { vec![end] } else { vec![list, end] }
     }
 }

@@ -4,6 +4,7 @@
 //! Between nodes, messages travel as datagrams, so they can be lost or reordered. Every output line that is not a
 //! message to a node goes to the harness, prefixed with the sender's name. Client names start with `c`. Messages to and
 //! from clients have no latency, because such a delay would hide anomalies.
+use super::World;
 use super::ancillary::IpFields;
 use super::control_connection::complete_lines;
 use super::datagram::Datagram;
@@ -13,7 +14,6 @@ use super::leader_detection::LeaderDetector;
 use super::links::{Link, Message, Packet};
 use super::pipe::{Pipe, Side};
 use super::split_input::Splitter;
-use super::World;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::VecMap;
 use crate::engine::random::Random;
@@ -193,7 +193,7 @@ impl World {
     fn send_to_harness(&mut self, node: usize, line: &[u8]) {
         let name = self.nodes[node].name.clone();
         let Some((hub, stream)) = self.maelstrom.hub.and_then(|hub| Some((hub, self.stream(hub)?))) else { return };
-        stream.received.extend(name.bytes().chain([b' ']).chain(line.iter().copied()));
+        stream.received.extend(name.bytes().chain(*b" ").chain(line.iter().copied()));
         self.notify(hub);
     }
 }

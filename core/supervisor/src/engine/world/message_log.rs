@@ -1,9 +1,9 @@
 //! The message log, a JSON Lines file of the traffic between nodes. The harness builds reports from this log.
+use super::World;
 use super::address::Address;
 use super::datagram::Datagram;
 use super::links::{Link, Message, Packet};
 use super::tcp::Segment;
-use super::World;
 use crate::engine::clock::START;
 use serde_json::json;
 use std::fs::File;

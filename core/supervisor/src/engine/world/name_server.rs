@@ -2,9 +2,9 @@
 //!
 //! As in Docker, a container finds the other nodes only through the server, at 127.0.0.11. Any other node also finds
 //! them in its hosts file. Lookups of unknown names, and of containers that have stopped, fail immediately.
+use super::World;
 use super::address::{Address, LOOPBACK};
 use super::dependencies::Lookup;
-use super::World;
 use std::net::Ipv4Addr;
 
 const PORT: u16 = 53;

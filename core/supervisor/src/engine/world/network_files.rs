@@ -1,9 +1,9 @@
 //! The files in `/proc/net`, which list the sockets, devices and routes of a network namespace.
-use super::address::{to_v6, Address};
+use super::World;
+use super::address::{Address, to_v6};
 use super::object::Kind;
 use super::socket::Socket;
 use super::stream::Stage;
-use super::World;
 use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_STREAM};
 
 const ESTABLISHED: u8 = 1;

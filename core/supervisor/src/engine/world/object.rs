@@ -1,12 +1,12 @@
 //! The objects that simulated descriptors refer to, and their readiness.
+use super::World;
 use super::datagram::Datagrams;
 use super::epoll::{Epoll, Key};
 use super::file_watch::FileWatch;
 use super::pipe::{Pipe, PipeEnd};
 use super::stream::Stream;
 use super::terminal::Terminal;
-use super::World;
-use crate::engine::clock::{shortcuts::Hint, NodeClock};
+use crate::engine::clock::{NodeClock, shortcuts::Hint};
 use crate::engine::kernel::procfs::Status;
 use std::collections::VecDeque;
 
@@ -98,11 +98,7 @@ impl Object {
 }
 
 pub(super) fn when(condition: bool, events: u32) -> u32 {
-    if condition {
-        events
-    } else {
-        0
-    }
+    if condition { events } else { 0 }
 }
 /// Adds `EPOLLRDNORM` if `IN` is set, and adds `EPOLLWRNORM` if `OUT` is set. Sockets and pipes report the events of
 /// each pair together.

@@ -1,6 +1,6 @@
 //! Pipes and FIFOs. The pipe itself is one simulated object. Each open read or write end is a separate object.
-use super::object::{front, when, Kind, ERROR, HANG_UP, IN, OUT};
 use super::World;
+use super::object::{ERROR, HANG_UP, IN, Kind, OUT, front, when};
 use crate::engine::collections::VecMap;
 use libc::{EAGAIN, EBADF, EINVAL, EPIPE};
 use std::collections::VecDeque;

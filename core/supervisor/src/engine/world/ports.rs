@@ -1,7 +1,7 @@
 //! The table of bound ports and Unix socket names in each network namespace.
-use super::address::{accepted_addresses, is_wildcard, wildcard_like, Address, Addressing};
-use super::stream::{Stage, Stream};
 use super::World;
+use super::address::{Address, Addressing, accepted_addresses, is_wildcard, wildcard_like};
+use super::stream::{Stage, Stream};
 use crate::engine::collections::VecMap;
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,9 +1,9 @@
 //! Describes a TCP connection on which nothing happens, from both of its ends. The description changes no run.
-use super::forwarding::is_at_endpoint;
-use super::object::{Kind, IN, OUT};
-use super::stream::{Stage, Stream};
 use super::World;
-use libc::{IPPROTO_TCP, SOL_SOCKET, SO_KEEPALIVE, TCP_KEEPIDLE};
+use super::forwarding::is_at_endpoint;
+use super::object::{IN, Kind, OUT};
+use super::stream::{Stage, Stream};
+use libc::{IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPIDLE};
 use std::net::Ipv4Addr;
 
 /// The event that would end a wait on a socket.

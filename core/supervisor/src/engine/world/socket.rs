@@ -1,9 +1,9 @@
 //! The state that all sockets have, whatever their family and type.
+use super::World;
 use super::address::{Address, Addressing};
 use super::ancillary::Credentials;
 use super::object::Kind;
 use super::options::Options;
-use super::World;
 use libc::*;
 
 /// The credentials that Linux reports for a socket without a peer.

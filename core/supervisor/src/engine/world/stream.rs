@@ -1,10 +1,10 @@
 //! Connected sockets: the buffers and readiness that TCP and Unix sockets have in common.
+use super::World;
 use super::address::{Address, SocketAddress};
 use super::ancillary::{Ancillary, Delivery, Records};
-use super::object::{front, when, Kind, ERROR, HANG_UP, IN, OUT, PEER_SHUT};
-use super::socket::{charge, Socket};
+use super::object::{ERROR, HANG_UP, IN, Kind, OUT, PEER_SHUT, front, when};
+use super::socket::{Socket, charge};
 use super::tcp::Connection;
-use super::World;
 use libc::*;
 use std::collections::VecDeque;
 
@@ -155,7 +155,7 @@ impl World {
         let stream = self.stream(object).ok_or(EINVAL)?;
         match stream.stage {
             Stage::Fresh | Stage::Listening if stream.socket.kind == SOCK_STREAM && !stream.socket.is_inet() => {
-                return Err(EINVAL)
+                return Err(EINVAL);
             }
             Stage::Fresh | Stage::Listening => return Err(ENOTCONN),
             Stage::Connecting => return Err(EAGAIN),

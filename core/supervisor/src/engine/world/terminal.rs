@@ -1,7 +1,7 @@
 //! Pseudo-terminals. The kernel provides the terminal and its line discipline, and the supervisor decides when a program
 //! waits for it.
-use super::object::{Kind, HANG_UP, IN, OUT};
 use super::World;
+use super::object::{HANG_UP, IN, Kind, OUT};
 use crate::engine::kernel::sys;
 use std::fs::File;
 use std::io::Write;

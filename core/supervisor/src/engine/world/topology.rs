@@ -3,10 +3,10 @@
 //! A node has one address on all of its networks, and reaches the nodes with which it has a network in common. Nodes
 //! may share a network namespace. They then have the same address and ports, but each has its own links, so that a
 //! fault affects only the sockets of the nodes that it names.
-use super::address::{is_loopback, Address};
+use super::World;
+use super::address::{Address, is_loopback};
 use super::links::Link;
 use super::ports::Protocol;
-use super::World;
 use crate::config;
 use crate::engine::collections::VecMap;
 use libc::{EHOSTUNREACH, ENETUNREACH, ETIMEDOUT};

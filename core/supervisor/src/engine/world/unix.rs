@@ -1,9 +1,9 @@
 //! Connections between Unix sockets. Data reaches the peer immediately, and is never lost.
+use super::World;
 use super::ancillary::{Ancillary, Credentials};
 use super::object::Kind;
 use super::socket::Socket;
 use super::stream::{Stage, Stream};
-use super::World;
 use libc::*;
 
 impl World {

@@ -1,5 +1,5 @@
 //! The code that turns a child of the zygote into a program.
-use super::{init, limits, namespaces, Launch, Role, ATTACH_STDIO, WORDS_MAX};
+use super::{ATTACH_STDIO, Launch, Role, WORDS_MAX, init, limits, namespaces};
 use libc::*;
 
 const CAP_DAC_OVERRIDE: u32 = 1;

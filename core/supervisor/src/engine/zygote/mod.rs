@@ -9,6 +9,7 @@
 //!
 //! The supervisor may have other threads when it forks, so code that runs in these processes must not allocate or take
 //! locks.
+#![allow(unsafe_op_in_unsafe_fn, reason = "nearly every line after the fork is a call of libc")]
 mod exec;
 mod init;
 mod limits;

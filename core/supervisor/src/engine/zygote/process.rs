@@ -1,6 +1,6 @@
 //! The code that the simulation's init process and the zygote run.
 use super::view::View;
-use super::{exec, limits, namespaces, reaper, Shared, Stage, NEXT_PROGRAM};
+use super::{NEXT_PROGRAM, Shared, Stage, exec, limits, namespaces, reaper};
 use crate::engine::kernel::filter;
 use libc::*;
 use std::sync::atomic::Ordering::SeqCst;

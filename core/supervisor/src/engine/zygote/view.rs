@@ -3,7 +3,7 @@
 //! The root is either an image with a writable layer, or an empty file system that holds the host's top-level
 //! directories. In both cases the node has its own `/proc`, `/sys` and `/dev`.
 use crate::config::{Memory, Mount, MountSource, Node};
-use crate::engine::syscalls::{container_files, SYS_FILES};
+use crate::engine::syscalls::{SYS_FILES, container_files};
 use std::ffi::{CStr, CString};
 use std::io::{Error, Result};
 use std::os::unix::ffi::OsStrExt;

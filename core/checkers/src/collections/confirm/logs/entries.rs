@@ -76,11 +76,7 @@ pub fn reports_its_polls(op: &Operation<'_>) -> bool {
 }
 
 pub fn polled_outside_group<'a>(op: &Operation<'a>) -> Vec<Entry<'a>> {
-    if matches!(op.f, "send" | "poll" | "txn") {
-        polled(op)
-    } else {
-        Vec::new()
-    }
+    if matches!(op.f, "send" | "poll" | "txn") { polled(op) } else { Vec::new() }
 }
 
 pub fn is_aborted(op: &Operation<'_>) -> bool {

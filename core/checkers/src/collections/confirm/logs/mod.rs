@@ -3,7 +3,7 @@ mod entries;
 mod partitions;
 mod transactions;
 
-use super::claim::{confirm, Operation};
+use super::claim::{Operation, confirm};
 use crate::collections::log::CaughtUp;
 use crate::collections::object::Object;
 use crate::collections::report::Report;

@@ -1,8 +1,8 @@
 //! Confirms the anomalies within one log.
 use super::entries::{
-    bare, committing, is_aborted, places, places_of, polled, polled_outside_group, reports_its_polls, sends, Entry,
+    Entry, bare, committing, is_aborted, places, places_of, polled, polled_outside_group, reports_its_polls, sends,
 };
-use crate::collections::confirm::claim::{ineffective_source, Claim, Operation, Roles};
+use crate::collections::confirm::claim::{Claim, Operation, Roles, ineffective_source};
 use crate::json::elements;
 
 /// Confirms that no send can explain a polled message.

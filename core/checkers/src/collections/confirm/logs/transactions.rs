@@ -2,8 +2,8 @@
 use std::collections::HashMap;
 
 use super::entries::{
-    acknowledging, committing, is_aborted, places, places_of, polled, polled_outside_group, repeated, resends, sends,
-    showing, Entry,
+    Entry, acknowledging, committing, is_aborted, places, places_of, polled, polled_outside_group, repeated, resends,
+    sends, showing,
 };
 use crate::collections::confirm::claim::{Claim, Operation, Roles};
 use crate::collections::log::CaughtUp;

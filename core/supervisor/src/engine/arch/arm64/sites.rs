@@ -3,7 +3,7 @@
 //! Each becomes a `UDF` instruction, whose operand names the system register and the destination. Linkers for arm64 put
 //! constant data into the executable segment, so only the sections that hold code are searched. A file without section
 //! headers is not patched.
-use super::cpu::{SystemRegister, SYSTEM_REGISTERS};
+use super::cpu::{SYSTEM_REGISTERS, SystemRegister};
 use crate::engine::kernel::memory::{self, u32_at, u64_at};
 use crate::engine::tracer::mappings::Mapping;
 use std::fs::File;
@@ -46,8 +46,8 @@ pub fn search(tid: i32, code: &Mapping) -> Vec<u64> {
         let end = section.end.saturating_sub(code.offset).min(code.end - code.start);
         for start in (section.start.saturating_sub(code.offset)..end).step_by(memory::TRANSFER_MAX) {
             let bytes = memory::read(tid, code.start + start, (end - start) as usize);
-            for (i, word) in bytes.chunks_exact(4).enumerate() {
-                let instruction = u32::from_le_bytes([word[0], word[1], word[2], word[3]]);
+            for (i, &word) in bytes.as_chunks().0.iter().enumerate() {
+                let instruction = u32::from_le_bytes(word);
                 if instruction >> 22 == MRS && index_of_read(instruction).is_some() {
                     sites.push(start + 4 * i as u64);
                 }
@@ -66,9 +66,11 @@ fn code_sections(path: &str) -> Option<Vec<Range<u64>>> {
     };
     let header = read(0, HEADER).filter(|header| header.starts_with(ELF_64_BIT))?;
     let (table_at, count) = (u64_at(&header, 40), u32_at(&header, 60) as u16);
-    let range_of_code = |section: &[u8]| {
+    let range_of_code = |section: &[u8; HEADER]| {
         let (flags, offset, size) = (u64_at(section, 8), u64_at(section, 24), u64_at(section, 32));
         (flags & SHF_EXECINSTR != 0).then(|| offset..offset.saturating_add(size))
     };
-    Some(read(table_at, HEADER * usize::from(count))?.chunks_exact(HEADER).filter_map(range_of_code).collect())
+    Some(
+        read(table_at, HEADER * usize::from(count))?.as_chunks::<HEADER>().0.iter().filter_map(range_of_code).collect(),
+    )
 }

@@ -1,10 +1,10 @@
 //! The vDSO on arm64. Signal handlers return through the kernel's vDSO, so it is moved aside instead of covered.
-use crate::engine::clock::{code, PAGE};
+use crate::engine::clock::{PAGE, code};
 use crate::engine::kernel::memory::write_text_pages;
 use crate::engine::tracer::injector::Injector;
 use crate::engine::tracer::mappings::Mapping;
-use crate::engine::tracer::vdso::{image, Replacement};
-use libc::{SYS_mremap, SYS_munmap, MREMAP_FIXED, MREMAP_MAYMOVE};
+use crate::engine::tracer::vdso::{Replacement, image};
+use libc::{MREMAP_FIXED, MREMAP_MAYMOVE, SYS_mremap, SYS_munmap};
 use std::io::Result;
 
 pub const PREFIX: &str = "__kernel_";

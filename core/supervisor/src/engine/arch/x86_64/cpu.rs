@@ -88,11 +88,7 @@ fn host_cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
         let found = unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) };
         [found.eax, found.ebx, found.ecx, found.edx]
     };
-    if leaf <= ask(leaf & EXTENDED, 0)[EAX] {
-        ask(leaf, subleaf)
-    } else {
-        [0; 4]
-    }
+    if leaf <= ask(leaf & EXTENDED, 0)[EAX] { ask(leaf, subleaf) } else { [0; 4] }
 }
 
 impl Model {

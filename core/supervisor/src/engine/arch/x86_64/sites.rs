@@ -5,7 +5,7 @@
 //! The two bytes that encode `CPUID` also occur inside other instructions, and in data tables within the code. Patching
 //! such bytes would corrupt the program. Missing a real `CPUID` does less harm: the program merely sees the real CPU.
 //! The search therefore skips doubtful matches.
-use super::decoder::{length, LENGTH_MAX};
+use super::decoder::{LENGTH_MAX, length};
 use crate::engine::kernel::memory;
 use crate::engine::tracer::mappings::Mapping;
 

@@ -6,7 +6,7 @@
 //! The main thread still executes both instructions now and then, for example to read the real time. A signal handler
 //! then lifts the trap for that one instruction.
 use super::cpu::ARCH_SET_CPUID;
-use libc::{c_int, c_void, siginfo_t, ucontext_t, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, SIGSEGV};
+use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, SIGSEGV, c_int, c_void, siginfo_t, ucontext_t};
 use std::arch::asm;
 use std::sync::OnceLock;
 

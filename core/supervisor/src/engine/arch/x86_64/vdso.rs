@@ -3,7 +3,7 @@ use crate::engine::clock::PAGE;
 use crate::engine::kernel::memory::write_text_pages;
 use crate::engine::tracer::injector::Injector;
 use crate::engine::tracer::mappings::Mapping;
-use crate::engine::tracer::vdso::{image, Replacement};
+use crate::engine::tracer::vdso::{Replacement, image};
 use std::io::Result;
 
 pub const PREFIX: &str = "__vdso_";

@@ -1,12 +1,12 @@
 //! Encoding and decoding of socket addresses in tracee memory.
 use super::buffers::Buffer;
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::address::{from_v6, source, to_v6, SocketAddress, LOOPBACK_V6, WILDCARD_V6};
+use crate::engine::world::address::{LOOPBACK_V6, SocketAddress, WILDCARD_V6, from_v6, source, to_v6};
 use crate::engine::world::object::Kind;
 use crate::engine::world::socket::Socket;
 use crate::engine::world::stream::Stage;
-use crate::engine::Engine;
 use libc::*;
 
 /// Decodes an address for `socket`. Fails with `ENETUNREACH` for an IPv6 address that no node can have.

@@ -1,13 +1,13 @@
 //! Encoding and decoding of ancillary data (control messages).
 use super::buffers::Buffer;
+use crate::engine::Engine;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::Caller;
-use crate::engine::world::address::{from_v6, is_loopback, is_wildcard, to_v6, LOOPBACK_V6};
+use crate::engine::world::address::{LOOPBACK_V6, from_v6, is_loopback, is_wildcard, to_v6};
 use crate::engine::world::ancillary::{Ancillary, Credentials, IpFields, Passed};
 use crate::engine::world::options::Name;
 use crate::engine::world::socket::Socket;
-use crate::engine::Engine;
 use libc::*;
 use std::os::fd::AsRawFd;
 use std::rc::Rc;
@@ -117,8 +117,8 @@ impl Engine {
                     if ancillary.descriptors.len() + contents.len() / 4 > DESCRIPTORS_MAX {
                         return Err(EINVAL);
                     }
-                    for number in contents.chunks_exact(4) {
-                        ancillary.descriptors.push(self.pass(c, memory::u32_at(number, 0) as i32)?);
+                    for &number in contents.as_chunks().0 {
+                        ancillary.descriptors.push(self.pass(c, i32::from_le_bytes(number))?);
                     }
                 }
                 (SOL_SOCKET, SCM_CREDENTIALS) if is_unix => {

@@ -1,10 +1,10 @@
 //! The `bind` system call, and the names of Unix sockets.
+use crate::engine::Engine;
 use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::{procfs::Status, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::address::{is_loopback, is_wildcard, Address, SocketAddress};
+use crate::engine::world::address::{Address, SocketAddress, is_loopback, is_wildcard};
 use crate::engine::world::ports::{Protocol, UnixName};
-use crate::engine::Engine;
 use libc::*;
 use std::ffi::CString;
 use std::fs::{self, File, Permissions};

@@ -1,7 +1,7 @@
 //! Copying between the supervisor and a program's buffers.
+use crate::engine::Engine;
 use crate::engine::kernel::memory::{self, TRANSFER_MAX};
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 use libc::*;
 
 /// The maximum number of buffers in one call (`IOV_MAX`).
@@ -27,7 +27,11 @@ pub fn after(buffers: &[Buffer], mut skip: usize) -> Vec<Buffer> {
 impl Engine {
     pub(crate) fn buffers(&self, c: Caller, address: u64, count: u64) -> Vec<Buffer> {
         let list = memory::read(c.tid, address, count.min(PIECES_MAX) as usize * 16);
-        list.chunks_exact(16).map(|piece| (memory::u64_at(piece, 0), memory::u64_at(piece, 8) as usize)).collect()
+        list.as_chunks::<16>()
+            .0
+            .iter()
+            .map(|piece| (memory::u64_at(piece, 0), memory::u64_at(piece, 8) as usize))
+            .collect()
     }
     /// Returns the buffers of a call in the `read` or `write` family.
     pub(crate) fn call_buffers(&self, c: Caller) -> Vec<Buffer> {

@@ -1,9 +1,9 @@
 //! System calls that duplicate, close and configure file descriptors.
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::object::Kind;
 use crate::engine::world::stream::Stage;
-use crate::engine::Engine;
 use libc::*;
 
 /// The range of the `ioctl` requests for terminals.
@@ -104,13 +104,8 @@ impl Engine {
             F_DUPFD | F_DUPFD_CLOEXEC if value < 0 => Err(EINVAL),
             F_DUPFD | F_DUPFD_CLOEXEC => {
                 let place = if value > 0 { Some(self.free_number(c, value)) } else { None };
-                self.answer_with(c, object, place, command == F_DUPFD_CLOEXEC).map_err(|error| {
-                    if error == EBADF {
-                        EINVAL
-                    } else {
-                        error
-                    }
-                })
+                self.answer_with(c, object, place, command == F_DUPFD_CLOEXEC)
+                    .map_err(|error| if error == EBADF { EINVAL } else { error })
             }
             F_SETFD => {
                 self.set_close_on_exec(c, number, value & FD_CLOEXEC != 0);

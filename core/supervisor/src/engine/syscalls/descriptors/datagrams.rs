@@ -1,9 +1,9 @@
 //! The sending of datagrams.
 use super::buffers::total;
 use super::transfer::Outgoing;
+use crate::engine::Engine;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::address::SocketAddress;
-use crate::engine::Engine;
 use libc::*;
 
 impl Engine {

@@ -1,4 +1,5 @@
 //! The `epoll` system calls. The epoll instances themselves are implemented in `world::epoll`.
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::memory;
@@ -6,7 +7,6 @@ use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::epoll::Epoll;
 use crate::engine::world::object::Kind;
-use crate::engine::Engine;
 
 // The size of `struct epoll_event` and the offset of its data. The structure is packed only on x86-64.
 const EVENT: usize = size_of::<epoll_event>();

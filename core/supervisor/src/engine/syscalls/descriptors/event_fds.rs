@@ -1,12 +1,12 @@
 //! The `eventfd`, `timerfd`, `signalfd` and `inotify` system calls.
+use crate::engine::Engine;
 use crate::engine::clock::{NodeClock, SECOND};
 use crate::engine::kernel::memory::{self, pair};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::world::World;
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::file_watch::FileWatch;
 use crate::engine::world::object::{Kind, Timer};
-use crate::engine::world::World;
-use crate::engine::Engine;
 use libc::*;
 
 impl Engine {

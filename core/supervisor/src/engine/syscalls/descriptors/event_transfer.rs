@@ -1,9 +1,9 @@
 //! Reading and writing of eventfd, timerfd, signalfd and inotify descriptors.
-use super::buffers::{total, Buffer};
+use super::buffers::{Buffer, total};
+use crate::engine::Engine;
 use crate::engine::kernel::memory::{self, TRANSFER_MAX};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::object::{Kind, Timer, COUNTER_MAX};
-use crate::engine::Engine;
+use crate::engine::world::object::{COUNTER_MAX, Kind, Timer};
 use libc::*;
 
 impl Engine {

@@ -1,8 +1,8 @@
 //! The legacy socket `ioctl` requests that list network interfaces. Java uses these requests.
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::interfaces::Interface;
-use crate::engine::Engine;
 use libc::*;
 
 /// The size of the name in `struct ifreq`. `REQUEST` is the size of the whole structure.

@@ -1,7 +1,7 @@
 //! Setup of standard input and output for programs that speak the Maelstrom protocol.
+use crate::engine::Engine;
 use crate::engine::kernel::listener::Place;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::ENOENT;
 
 impl Engine {

@@ -1,9 +1,9 @@
 //! The `sendmsg` and `recvmsg` families.
-use super::buffers::{total, Buffer, PIECES_MAX};
+use super::buffers::{Buffer, PIECES_MAX, total};
 use super::transfer::Outgoing;
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::*;
 use std::mem::offset_of;
 

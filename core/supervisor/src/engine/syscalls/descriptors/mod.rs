@@ -23,7 +23,7 @@ mod tcp_info;
 mod terminals;
 mod transfer;
 
-use super::table::{calls, Emulation};
+use super::table::{Emulation, calls};
 use crate::engine::Engine;
 
 #[rustfmt::skip]

@@ -1,10 +1,10 @@
 //! Pipes that programs open by name. These are FIFOs, and descriptor links such as `/dev/stdin` and `/dev/fd/3`.
 use super::terminals::is_terminal;
+use crate::engine::Engine;
 use crate::engine::disk::handles::path_of;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{State, WaitFor};
 use crate::engine::world::pipe::Pipe;
-use crate::engine::Engine;
 use libc::*;
 use std::ffi::OsStr;
 use std::fs::File;

@@ -1,7 +1,7 @@
 //! Access to a program's open files through `/proc`, for the emulation of sockets and pipes.
+use crate::engine::Engine;
 use crate::engine::kernel::{procfs, sys};
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 use libc::*;
 use std::ffi::CString;
 use std::fs::File;

@@ -1,13 +1,13 @@
 //! The mapping from a program's file descriptors to simulated objects, such as sockets and pipes.
 use super::node_files::{descriptor_link, reopen};
+use crate::engine::Engine;
 use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::Descriptor;
-use crate::engine::world::object::Kind;
 use crate::engine::world::World;
-use crate::engine::Engine;
+use crate::engine::world::object::Kind;
 use libc::*;
 use std::os::fd::{AsRawFd, OwnedFd};
 

@@ -1,11 +1,11 @@
 //! The creation of anonymous pipes, the size of a pipe, and copies between pipes.
 use super::ancillary::words;
+use crate::engine::Engine;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::ancillary::Ancillary;
-use crate::engine::world::pipe::{Pipe, PipeEnd, PAGE};
-use crate::engine::Engine;
+use crate::engine::world::pipe::{PAGE, Pipe, PipeEnd};
 use libc::*;
 
 /// The largest capacity that a program can request (`pipe-max-size`).

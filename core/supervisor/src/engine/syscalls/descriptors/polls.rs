@@ -1,11 +1,11 @@
 //! The `poll` and `select` system calls.
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::object::{ERROR, HANG_UP, IN, OUT};
-use crate::engine::Engine;
 
 const DESCRIPTORS_MAX: u64 = 1 << 16;
 /// The events for which a regular file is always ready.
@@ -68,7 +68,9 @@ impl Engine {
             return Err(EFAULT);
         }
         let wanted: Vec<(i32, u32)> = list
-            .chunks_exact(8)
+            .as_chunks::<8>()
+            .0
+            .iter()
             .map(|item| (memory::u32_at(item, 0) as i32, u32::from(u16::from_le_bytes([item[4], item[5]]))))
             .collect();
         let (found, objects) = self.ready_events(c, &wanted);

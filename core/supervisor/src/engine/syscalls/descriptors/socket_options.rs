@@ -1,5 +1,6 @@
 //! The `getsockopt` and `setsockopt` system calls. `world::options` lists the options whose value is an integer.
 use super::ancillary::words;
+use crate::engine::Engine;
 use crate::engine::clock::{MICROSECOND, SECOND};
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -7,7 +8,6 @@ use crate::engine::world::address::is_loopback;
 use crate::engine::world::options::Name;
 use crate::engine::world::socket::Socket;
 use crate::engine::world::stream::Stage;
-use crate::engine::Engine;
 use libc::*;
 
 /// An upper bound on the size of the options that can be set.
@@ -66,7 +66,7 @@ impl Engine {
             (IPPROTO_TCP, TCP_CONGESTION) => return Some(b"cubic\0\0\0\0\0\0\0\0\0\0\0".to_vec()),
             (SOL_SOCKET, SO_PEERCRED) => return Some(words(&socket.credentials)),
             (SOL_SOCKET, SO_LINGER) => {
-                return Some(words(&[socket.options.linger.0.into(), socket.options.linger.1 as u32]))
+                return Some(words(&[socket.options.linger.0.into(), socket.options.linger.1 as u32]));
             }
             (SOL_SOCKET, SO_RCVTIMEO) => return time(socket.options.receive_timeout),
             (SOL_SOCKET, SO_SNDTIMEO) => return time(socket.options.send_timeout),

@@ -1,4 +1,5 @@
 //! System calls that create, connect, accept and shut down sockets.
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
@@ -8,7 +9,6 @@ use crate::engine::world::forwarding::ENDPOINT;
 use crate::engine::world::object::Kind;
 use crate::engine::world::socket::Socket;
 use crate::engine::world::stream::{Stage, Stream};
-use crate::engine::Engine;
 use libc::*;
 
 /// The longest queue of a listening socket (`somaxconn`).
@@ -188,11 +188,7 @@ impl Engine {
                 // The shutdown of an unconnected UDP socket fails, but still wakes its readers.
                 let is_unconnected = datagrams.socket.is_inet() && datagrams.remote.is_none();
                 self.world.notify(object);
-                if is_unconnected {
-                    Err(ENOTCONN)
-                } else {
-                    Ok(())
-                }
+                if is_unconnected { Err(ENOTCONN) } else { Ok(()) }
             }
             None => self.world.shut_down(object, reading, writing),
         };

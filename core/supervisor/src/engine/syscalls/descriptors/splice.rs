@@ -6,12 +6,12 @@
 //! the kernel executes the call on that pipe or `/dev/null`. The kernel transfers as many bytes as the supervisor did.
 use super::node_files::{descriptor_link, reopen};
 use super::objects::placeholder;
+use crate::engine::Engine;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory::{self, TRANSFER_MAX};
 use crate::engine::kernel::{procfs, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome, Outcome::*};
 use crate::engine::world::pipe::PAGE;
-use crate::engine::Engine;
 use libc::*;
 use std::fs::File;
 use std::io::Write;

@@ -1,8 +1,8 @@
 //! The `TCP_INFO` socket option.
+use crate::engine::Engine;
 use crate::engine::clock::{MICROSECOND, MILLISECOND};
 use crate::engine::world::stream::Stage;
 use crate::engine::world::tcp::timers::RETRY;
-use crate::engine::Engine;
 
 /// The size of `struct tcp_info` in Linux 5.4 to 6.1.
 const SIZE: usize = 232;

@@ -1,13 +1,13 @@
 //! Opening, reading and writing of pseudo-terminals.
-use super::buffers::{total, Buffer};
+use super::buffers::{Buffer, total};
 use super::node_files::reopen;
+use crate::engine::Engine;
 use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::sys;
 use crate::engine::record::Record;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::object::Kind;
 use crate::engine::world::terminal::Terminal;
-use crate::engine::Engine;
 use libc::*;
 use std::fs::{File, Metadata};
 use std::io::{Error, Read};

@@ -1,12 +1,12 @@
 //! The `read` and `write` families, and the transfer of data through pipes and sockets.
-use super::buffers::{after, total, Buffer};
+use super::buffers::{Buffer, after, total};
+use crate::engine::Engine;
 use crate::engine::kernel::memory::TRANSFER_MAX;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::ancillary::{Ancillary, Delivery};
 use crate::engine::world::object::Kind;
-use crate::engine::Engine;
 use libc::*;
 
 #[derive(Default)]
@@ -108,11 +108,11 @@ impl Engine {
                 taken => taken?,
             };
             // With `MSG_TRUNC`, TCP discards the data.
-            if !(is_tcp && flags & MSG_TRUNC != 0) {
-                if let Err(error) = self.scatter(c, &delivery.bytes, &after(buffers, moved)) {
-                    self.world.drop_passed(delivery.ancillary.descriptors);
-                    return Err(error);
-                }
+            if !(is_tcp && flags & MSG_TRUNC != 0)
+                && let Err(error) = self.scatter(c, &delivery.bytes, &after(buffers, moved))
+            {
+                self.world.drop_passed(delivery.ancillary.descriptors);
+                return Err(error);
             }
             self.record.received(&delivery.bytes);
             moved += delivery.bytes.len();

@@ -6,13 +6,13 @@
 //! Python makes other system calls, and lays out its memory differently, when it loads a module from `__pycache__`. Any
 //! import on the host may add a file there. Hiding all bytecode would make every start of a node several times slower,
 //! so a run reports what it lacked, and its replays hide only that.
-use crate::engine::collections::{json_object, VecMap};
-use crate::engine::disk::handles::{id_of, link_to, path_of};
-use crate::engine::disk::FileId;
-use crate::engine::kernel::memory::u32_at;
-use crate::engine::syscalls::host::simulated_copy;
-use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
+use crate::engine::collections::{VecMap, json_object};
+use crate::engine::disk::FileId;
+use crate::engine::disk::handles::{id_of, link_to, path_of};
+use crate::engine::kernel::memory::u32_at;
+use crate::engine::syscalls::Caller;
+use crate::engine::syscalls::host::simulated_copy;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;

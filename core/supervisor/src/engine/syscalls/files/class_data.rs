@@ -5,14 +5,14 @@
 //!
 //! A copy of the same jar may have another time. A run therefore reports the times that it has shown, and its replays
 //! show them again as long as the contents of the jar and of the archives are the same.
+use crate::engine::Engine;
 use crate::engine::collections::VecMap;
-use crate::engine::disk::handles::{id_of, link_to, path_of};
 use crate::engine::disk::FileId;
+use crate::engine::disk::handles::{id_of, link_to, path_of};
 use crate::engine::kernel::memory::u64_at;
 use crate::engine::random::mix;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
 use std::io::Read;
@@ -122,7 +122,7 @@ fn version(data: &Metadata) -> Version {
 }
 
 fn hash(bytes: &[u8]) -> u64 {
-    let words = bytes.chunks_exact(8);
-    let rest = words.remainder().iter().map(|byte| u64::from(*byte));
-    words.map(|word| u64_at(word, 0)).chain(rest).fold(bytes.len() as u64, |hash, word| mix(hash ^ word))
+    let (words, rest) = bytes.as_chunks();
+    let rest = rest.iter().map(|byte| u64::from(*byte));
+    words.iter().copied().map(u64::from_le_bytes).chain(rest).fold(bytes.len() as u64, |hash, word| mix(hash ^ word))
 }

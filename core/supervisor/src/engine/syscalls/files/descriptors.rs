@@ -1,10 +1,10 @@
 //! The supervisor's view of a program's descriptors for regular files and directories.
 use super::paths::descriptor_link;
+use crate::engine::Engine;
 use crate::engine::disk::handles::{id_of, path_of, pin, reopen};
 use crate::engine::disk::{FileId, OpenFile};
 use crate::engine::kernel::procfs;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 use libc::{O_ACCMODE, O_PATH, O_RDONLY};
 use std::fs::{File, Metadata};
 use std::os::unix::fs::FileExt;

@@ -1,12 +1,12 @@
 //! Notices when a node changes files that are not its own. Such changes outlive the run, and other runs see them.
-use super::paths::{descriptor_link, Name};
+use super::paths::{Name, descriptor_link};
 use crate::config::{MountSource, Node};
-use crate::engine::collections::{json_object, VecMap};
-use crate::engine::disk::handles::{path_of, pin};
+use crate::engine::Engine;
+use crate::engine::collections::{VecMap, json_object};
 use crate::engine::disk::OpenFile;
+use crate::engine::disk::handles::{path_of, pin};
 use crate::engine::kernel::procfs;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 use libc::{O_ACCMODE, O_RDWR};
 use serde_json::Value;
 use std::fs::Metadata;

@@ -1,9 +1,9 @@
 //! The attributes of files that would differ between hosts or runs: inode numbers, link counts and times.
-use super::owners::Ownership;
 use super::Files;
+use super::owners::Ownership;
 use crate::engine::collections::VecMap;
-use crate::engine::disk::handles::{file_system_of, id_of};
 use crate::engine::disk::FileId;
+use crate::engine::disk::handles::{file_system_of, id_of};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{File, Metadata};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};

@@ -1,11 +1,11 @@
 //! Directory listings, in an order that does not depend on the host: shorter names first, then bytewise.
 use super::paths::descriptor_link;
 use super::stat::synthetic_number;
-use crate::engine::disk::handles::{link_to, pin};
+use crate::engine::Engine;
 use crate::engine::disk::Listing;
+use crate::engine::disk::handles::{link_to, pin};
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::*;
 use std::ffi::OsString;
 use std::fs;

@@ -4,12 +4,12 @@
 //! supervisor therefore polls until no conflicting lock remains, and then forwards the call to the kernel.
 use super::paths::descriptor_link;
 use super::waits::retry_at;
+use crate::engine::Engine;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::disk::handles::reopen;
 use crate::engine::kernel::{memory, procfs};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{State, Thread};
-use crate::engine::Engine;
 use libc::*;
 use std::fs::{self, File};
 use std::os::fd::AsRawFd;
@@ -55,11 +55,7 @@ impl Engine {
                 let holders = || locks_in("/proc/locks", "FLOCK").iter().filter(|lock| lock[4] == own[4]).count();
                 own[2] == "WRITE" || holders() <= 1
             });
-        if is_free {
-            Ok(Kernel)
-        } else {
-            self.try_later()
-        }
+        if is_free { Ok(Kernel) } else { self.try_later() }
     }
 
     /// Handles `F_SETLKW` and `F_OFD_SETLKW`.

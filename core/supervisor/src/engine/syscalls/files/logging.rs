@@ -1,14 +1,14 @@
 //! The entries of the disk log that do not depend on a simulated disk: written bytes, names, sizes and failed calls.
 use super::descriptors::Snapshot;
 use super::names::both_places;
-use super::paths::{descriptor_link, read_path, Name};
+use super::paths::{Name, descriptor_link, read_path};
 use super::writes::Write;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::{path_of, pin};
 use crate::engine::disk::{Disk, OpenFile};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::fs::File;
 use std::ops::Range;
 use std::rc::Rc;

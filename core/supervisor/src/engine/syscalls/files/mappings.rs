@@ -1,10 +1,10 @@
 //! Shared mappings of files: `mmap`, `mprotect` and `msync`.
 use super::descriptors::is_writable;
 use super::paths::descriptor_link;
-use crate::engine::disk::handles::{id_of, link_to, reopen};
-use crate::engine::disk::Scope;
-use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
+use crate::engine::disk::Scope;
+use crate::engine::disk::handles::{id_of, link_to, reopen};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use libc::*;
 use std::collections::BTreeSet;
 use std::ffi::OsStr;

@@ -27,10 +27,10 @@ mod writes;
 
 pub use stat::synthetic_number;
 
-use super::table::{calls, Emulation};
+use super::table::{Emulation, calls};
+use crate::engine::Engine;
 use crate::engine::collections::VecMap;
 use crate::engine::disk::{FileId, OpenFile};
-use crate::engine::Engine;
 use std::collections::VecDeque;
 use std::rc::Weak;
 

@@ -1,12 +1,12 @@
 //! The calls that create, remove and rename directory entries. A call that fails changes nothing.
 use super::inodes::Time;
-use super::paths::{read_path, Name};
+use super::paths::{Name, read_path};
 use super::waits::retry_at;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::id_of;
 use crate::engine::disk::{Access, Action, Activity, FileId, Moment, Removed};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;

@@ -1,10 +1,10 @@
 //! `open`, `openat` and `creat`.
 use super::paths::{descriptor_link, read_path};
-use crate::engine::arch::abi::*;
-use crate::engine::disk::handles::{id_of, path_of, pin};
-use crate::engine::disk::Access;
-use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
+use crate::engine::arch::abi::*;
+use crate::engine::disk::Access;
+use crate::engine::disk::handles::{id_of, path_of, pin};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 
 impl Engine {
     pub(crate) fn open(&mut self, c: Caller) -> Answer {

@@ -5,12 +5,12 @@
 //!
 //! Outside a container, each process sees itself as the owner of every file.
 use super::Files;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::{id_of, link_to, path_of};
 use crate::engine::kernel::{memory, sys};
 use crate::engine::syscalls::host::{Capability, Identity, UNCHANGED};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::ffi::CStr;
 use std::fs::{self, File, Metadata, Permissions};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
@@ -73,7 +73,7 @@ impl Engine {
     pub(super) fn ownership(&mut self, node: usize, file: &File, data: &Metadata) -> Ownership {
         let (kind, anyone) = (data.file_type(), Ownership { mode: data.mode() & 0o7777, ..Ownership::default() });
         let Some(container) = self.container(node) else { return anyone };
-        let root = Some(0).filter(|_| container.has_owners);
+        let root = container.has_owners.then_some(0);
         let of_root = Ownership { user: root, group: root, ..anyone };
         if self.files.inodes.is_synthetic(file, data) {
             let path = path_of(file);
@@ -205,7 +205,7 @@ impl Engine {
             "system.posix_acl_access" | "system.posix_acl_default" => {
                 // Programs such as `cp` set the mode through a list. An entry holds a tag, permissions and an ID.
                 let list = memory::read(c.tid, value_at, size as usize);
-                let entries: Vec<&[u8]> = list.get(4..).unwrap_or_default().chunks_exact(8).collect();
+                let (entries, _) = list.get(4..).unwrap_or_default().as_chunks::<8>();
                 let rights =
                     |tag: u8| entries.iter().find(|entry| entry[0] == tag).map(|entry| u32::from(entry[2] & 7));
                 let mode = || Some(rights(0x01)? << 6 | rights(0x10).or(rights(0x04))? << 3 | rights(0x20)?);

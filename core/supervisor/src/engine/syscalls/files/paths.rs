@@ -1,8 +1,8 @@
 //! Resolution of the paths that programs pass to system calls.
+use crate::engine::Engine;
 use crate::engine::disk::handles::{link_target, link_to, path_of, pin};
 use crate::engine::kernel::{memory, root::Root, sys::errno};
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 use libc::*;
 use std::ffi::{CString, OsStr};
 use std::fs::{self, File, Metadata};

@@ -6,11 +6,11 @@
 use super::names::both_places;
 use super::owners::Ownership;
 use super::paths::read_path;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::kernel::{root::Root, sys};
 use crate::engine::syscalls::host::{Capability, Identity};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 use std::rc::Rc;
@@ -74,7 +74,7 @@ fn intents(c: Caller) -> Vec<((i32, u64), Intent)> {
         SYS_utime | SYS_utimes => (plain, Touch(a[1] != 0)),
         SYS_utimensat if a[3] as i32 & AT_SYMLINK_NOFOLLOW == 0 => (relative, Touch(a[2] != 0)),
         SYS_rename | SYS_renameat | SYS_renameat2 => {
-            return both_places(c).into_iter().zip([Remove, Replace]).collect()
+            return both_places(c).into_iter().zip([Remove, Replace]).collect();
         }
         _ => return vec![],
     };

@@ -3,13 +3,13 @@
 //! Only a file's type, permissions and size come from the host.
 use super::inodes::{Time, Times};
 use super::paths::read_path;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::{file_system_of, id_of, mount_of, path_of};
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::random::mix;
 use crate::engine::syscalls::host::is_simulated;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;

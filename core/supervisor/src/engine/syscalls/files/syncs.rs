@@ -1,10 +1,10 @@
 //! The `fsync` family. A sync takes virtual time, takes effect when it returns, and never reaches the real disk.
 use super::paths::descriptor_link;
-use super::waits::{retry_at, Work};
-use crate::engine::collections::VecMap;
-use crate::engine::disk::{Access, FileId, Moment, OpenFile, Scope, PAGE, WHOLE};
-use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
+use super::waits::{Work, retry_at};
 use crate::engine::Engine;
+use crate::engine::collections::VecMap;
+use crate::engine::disk::{Access, FileId, Moment, OpenFile, PAGE, Scope, WHOLE};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*, sleep_until};
 use libc::*;
 use std::fs;
 use std::os::unix::fs::MetadataExt;

@@ -1,11 +1,11 @@
 //! The times of files, which follow the node's virtual wall clock.
 use super::inodes::Time;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::clock::{NodeClock, SECOND};
 use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::ffi::CString;
 use std::fs::File;
 use std::io::Error;

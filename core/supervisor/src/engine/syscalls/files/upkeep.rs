@@ -1,7 +1,7 @@
 //! File bookkeeping that the main loop performs between system calls.
+use crate::engine::Engine;
 use crate::engine::clock::{MILLISECOND, SECOND};
 use crate::engine::syscalls::{Answer, Caller, Outcome::Kernel};
-use crate::engine::Engine;
 
 /// The interval between scans of mapped files for new stores. The scans let stores be written back like other writes.
 const MAPPING_INTERVAL: u64 = 5 * SECOND;

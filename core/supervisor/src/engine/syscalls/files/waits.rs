@@ -1,9 +1,9 @@
 //! The effect of disk faults on system calls, and the blocking of threads on disk I/O.
 use super::writes::Write;
+use crate::engine::Engine;
 use crate::engine::disk::{Access, Effect, Sync};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
-use crate::engine::Engine;
 use std::path::Path;
 
 /// The longest duration of a sync on a file that has no unsynced data. Such a sync is fast even on a slow disk.

@@ -1,13 +1,13 @@
 //! The calls that change the contents or the size of a regular file.
-use super::descriptors::{is_writable, Snapshot};
+use super::descriptors::{Snapshot, is_writable};
 use super::paths::{descriptor_link, read_path};
-use super::waits::{retry_at, Work};
+use super::waits::{Work, retry_at};
+use crate::engine::Engine;
 use crate::engine::disk::handles::{id_of, link_to, mount_of, path_of, pin, reopen};
 use crate::engine::disk::{Access, Activity, Moment, OpenFile, Scope};
 use crate::engine::kernel::size_limit::SizeLimit;
 use crate::engine::kernel::{memory, procfs, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::*;
 use serde_json::json;
 use std::fs::{File, Metadata};
@@ -54,11 +54,7 @@ impl Write {
 }
 
 pub(super) fn access_for(bytes: &Range<u64>, data: &Metadata) -> Access {
-    if bytes.end > data.len() {
-        Access::Grow
-    } else {
-        Access::Change
-    }
+    if bytes.end > data.len() { Access::Grow } else { Access::Change }
 }
 
 impl Engine {

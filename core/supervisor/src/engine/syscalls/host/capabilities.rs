@@ -1,7 +1,7 @@
 //! Simulated capabilities, which follow the rules of capabilities(7). The real capabilities of a process never change.
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::*;
 
 /// The capabilities that the supervisor checks.
@@ -106,7 +106,7 @@ impl Capabilities {
         let changed = match (option, first as i32) {
             (PR_CAPBSET_READ, _) => return Some(bit(first).map(|bit| (self.bounding & bit != 0).into())),
             (PR_CAP_AMBIENT, PR_CAP_AMBIENT_IS_SET) => {
-                return Some(bit(second).map(|bit| (self.ambient & bit != 0).into()))
+                return Some(bit(second).map(|bit| (self.ambient & bit != 0).into()));
             }
             (PR_GET_KEEPCAPS, _) => return Some(Ok((self.secure_bits & SECBIT_KEEP_CAPS != 0).into())),
             (PR_GET_SECUREBITS, _) => return Some(Ok(self.secure_bits.into())),

@@ -1,8 +1,8 @@
 //! The files in `/sys` and `/proc` through which programs learn about their container: its control group and mounts.
 use super::machine::MEMORY;
 use crate::config::{Container, MountSource, Node};
-use crate::engine::zygote::view::{memory_mounts, GENERATED};
 use crate::engine::Engine;
+use crate::engine::zygote::view::{GENERATED, memory_mounts};
 
 const CONTROL_GROUP: [(&str, &str); 18] = [
     ("cgroup.controllers", "cpuset cpu io memory pids"),

@@ -3,9 +3,9 @@
 //! The IDs do not depend on which host user runs the simulation, and the real IDs on the host never change.
 use super::capabilities::{Capabilities, Capability};
 use crate::config::{Container, DEFAULT_CAPABILITIES};
+use crate::engine::Engine;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::*;
 
 /// The argument that leaves an ID as it is.

@@ -4,10 +4,10 @@
 //! simulated ones as far as the host allows.
 use super::capabilities::Capability;
 use crate::config::{Container, RESOURCES};
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::rc::Rc;
 
 const NONE: u64 = RLIM64_INFINITY;

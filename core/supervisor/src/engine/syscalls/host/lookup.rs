@@ -3,13 +3,13 @@
 //! In `/proc` and `/sys`, a file is visible only if it is simulated or known to be harmless.
 use super::random::RANDOM_FILE;
 use super::system_files::SYS_FILES;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::path_of;
 use crate::engine::kernel::{listener::Place, memory, sys};
 use crate::engine::syscalls::files::synthetic_number;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::tracer::auxv_file;
-use crate::engine::Engine;
 use std::ffi::{CStr, CString};
 use std::fs::{File, Metadata};
 use std::io::Write;

@@ -1,11 +1,11 @@
 //! System calls that describe the hardware. Every node appears as a small machine with one CPU.
 use super::system_files::{KERNEL_RELEASE, KERNEL_VERSION};
+use crate::engine::Engine;
 use crate::engine::clock::{NodeClock, SECOND};
 use crate::engine::disk::handles::{mount_of, path_of};
 use crate::engine::kernel::{memory, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::zygote::view::memory_mounts;
-use crate::engine::Engine;
 use libc::*;
 
 pub const MEMORY: u64 = 4 << 30;
@@ -14,11 +14,7 @@ const DISK_BLOCKS: u64 = (100 << 30) / BLOCK;
 
 impl Engine {
     fn put(&self, c: Caller, address: u64, bytes: &[u8], answer: i64) -> Answer {
-        if memory::write(c.tid, address, bytes) {
-            Ok(Return(answer))
-        } else {
-            Err(EFAULT)
-        }
+        if memory::write(c.tid, address, bytes) { Ok(Return(answer)) } else { Err(EFAULT) }
     }
     /// Reports a single CPU, which keeps Go and the JVM from spinning.
     pub(crate) fn sched_getaffinity(&mut self, c: Caller) -> Answer {

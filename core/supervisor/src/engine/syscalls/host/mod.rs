@@ -18,7 +18,7 @@ pub use limits::Limits;
 pub use lookup::{is_simulated, simulated_copy};
 pub use system_files::SYS_FILES;
 
-use super::table::{calls, Emulation};
+use super::table::{Emulation, calls};
 use crate::engine::Engine;
 
 #[rustfmt::skip]

@@ -1,10 +1,10 @@
 //! The files in `/proc/PID`. Most of the real files hold counters or the host's IDs, so those files are replaced or
 //! hidden.
+use crate::engine::Engine;
 use crate::engine::arch::abi::SMAPS_FIELDS;
 use crate::engine::clock::TICK;
 use crate::engine::kernel::procfs::Status;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 
 /// The entries of `/proc/PID` that are never simulated, because they depend only on the process itself.
 const REAL: [&str; 6] = ["", "comm", "cwd", "root", "fd", "task"];

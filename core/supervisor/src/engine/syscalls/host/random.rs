@@ -1,8 +1,8 @@
 //! Seeded replacements for `getrandom` and `/dev/urandom`.
+use crate::engine::Engine;
 use crate::engine::kernel::memory::{self, TRANSFER_MAX};
 use crate::engine::kernel::procfs;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use libc::EFAULT;
 
 /// The size of the file that replaces `/dev/urandom` and holds random bytes. The replacement is a real file, so that it

@@ -1,8 +1,8 @@
 //! Keeps the messages of the Antithesis SDKs from getting lost. `harness/clusters/linux/sdk_output.py` reads them.
 use super::lookup::reopen;
+use crate::engine::Engine;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 use libc::*;
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::ErrorKind;

@@ -3,10 +3,10 @@
 //! This applies only to nodes without a mount namespace. Files in the host's `/dev/shm` would outlive killed programs
 //! and affect the next run.
 use super::lookup::reopen;
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::kernel::{procfs::Status, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::Engine;
 use std::fs::{File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::rc::Rc;

@@ -1,8 +1,8 @@
 //! The files in `/proc`, `/sys` and `/etc` that describe a node's machine.
+use crate::engine::Engine;
 use crate::engine::clock::NodeClock;
 use crate::engine::launch::DEFAULT_ID;
 use crate::engine::syscalls::Caller;
-use crate::engine::Engine;
 
 pub const KERNEL_RELEASE: &str = "6.1.0";
 pub const KERNEL_VERSION: &str = "#1 SMP";

@@ -1,9 +1,9 @@
 //! The `wait` family of system calls, and the lookup of processes by the IDs that programs see.
+use crate::engine::Engine;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{Thread, WaitFor};
 use crate::engine::tracer::interrupts::Action;
-use crate::engine::Engine;
 use libc::*;
 
 /// The position of a process in the process hierarchy. All IDs are in the supervisor's PID namespace.

@@ -1,9 +1,9 @@
 //! The `futex` system call.
+use crate::engine::Engine;
 use crate::engine::clock::NodeClock;
 use crate::engine::kernel::{memory, procfs};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{FutexKey, Thread, WaitFor};
-use crate::engine::Engine;
 use libc::*;
 
 const ANY: u32 = u32::MAX;

@@ -1,10 +1,10 @@
 //! System calls that create threads and processes and load programs.
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::kernel::memory;
 use crate::engine::launch::Launch;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::tracer::interrupts::Action;
-use crate::engine::Engine;
 use std::sync::atomic::Ordering::SeqCst;
 
 /// The flags that `clone3` has in Linux 5.19; see `kernel::baseline`. They are in memory, where no filter sees them.

@@ -9,8 +9,8 @@ mod signals;
 mod time;
 pub mod timers;
 
-use super::table::{calls, Emulation};
 use super::Outcome;
+use super::table::{Emulation, calls};
 use crate::engine::Engine;
 
 #[rustfmt::skip]

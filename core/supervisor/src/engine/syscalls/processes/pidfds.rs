@@ -1,10 +1,10 @@
 //! Descriptors that refer to processes. Each is backed by a real pidfd, which the kernel uses to send signals and reap
 //! processes.
+use crate::engine::Engine;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller};
 use crate::engine::threads::Descriptor;
 use crate::engine::world::object::Kind;
-use crate::engine::Engine;
 use libc::*;
 
 impl Engine {

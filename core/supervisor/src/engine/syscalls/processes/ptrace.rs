@@ -2,12 +2,12 @@
 //!
 //! LeakSanitizer does this when a program exits, and makes the program fail if it cannot. The supervisor already traces
 //! every thread, so the kernel would refuse a second tracer. All other uses of `ptrace` fail with `EPERM`.
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::State;
 use crate::engine::tracer::registers;
-use crate::engine::Engine;
 
 /// The state of a thread that a simulated process has stopped with `PTRACE_ATTACH`.
 pub struct Attachment {

@@ -1,10 +1,10 @@
 //! System V semaphores. Each node has separate semaphores, even without an IPC namespace.
+use crate::engine::Engine;
 use crate::engine::clock::SECOND;
 use crate::engine::collections::VecMap;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{State, WaitFor};
-use crate::engine::Engine;
 use libc::*;
 use std::collections::BTreeMap;
 use std::mem::offset_of;
@@ -249,7 +249,7 @@ impl Engine {
 
 fn read_words(c: Caller, address: u64, count: usize) -> Result<Vec<u16>, i32> {
     let bytes = Some(memory::read(c.tid, address, 2 * count)).filter(|bytes| bytes.len() == 2 * count).ok_or(EFAULT)?;
-    Ok(bytes.chunks_exact(2).map(|word| u16::from_le_bytes([word[0], word[1]])).collect())
+    Ok(bytes.as_chunks().0.iter().copied().map(u16::from_le_bytes).collect())
 }
 
 fn read_operations(c: Caller) -> Result<Vec<Operation>, i32> {
@@ -259,10 +259,10 @@ fn read_operations(c: Caller) -> Result<Vec<Operation>, i32> {
         count @ ..=OPERATIONS_MAX => count as usize,
         _ => return Err(E2BIG),
     };
-    let operation = |words: &[u16]| Operation {
+    let operation = |words: &[u16; 3]| Operation {
         semaphore: usize::from(words[0]),
         change: i32::from(words[1] as i16),
         flags: i32::from(words[2]),
     };
-    Ok(read_words(c, operations_at, 3 * count)?.chunks_exact(3).map(operation).collect())
+    Ok(read_words(c, operations_at, 3 * count)?.as_chunks::<3>().0.iter().map(operation).collect())
 }

@@ -1,11 +1,11 @@
 //! System calls that send signals or wait for them.
 use super::children::Relatives;
+use crate::engine::Engine;
 use crate::engine::kernel::{memory, sys};
 use crate::engine::schedule::Pause;
-use crate::engine::signals::{bit, Signals};
-use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
+use crate::engine::signals::{Signals, bit};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*, sleep_until};
 use crate::engine::threads::WaitFor;
-use crate::engine::Engine;
 use libc::*;
 
 const INIT: i32 = 1;

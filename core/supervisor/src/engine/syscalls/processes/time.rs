@@ -1,11 +1,11 @@
 //! System calls for clocks and sleeps.
+use crate::engine::Engine;
 use crate::engine::arch::abi::*;
-use crate::engine::clock::{NodeClock, MICROSECOND, MILLISECOND, SECOND, TICK};
+use crate::engine::clock::{MICROSECOND, MILLISECOND, NodeClock, SECOND, TICK};
 use crate::engine::kernel::memory::{self, pair};
 use crate::engine::schedule::TIME_SLICE;
-use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*, sleep_until};
 use crate::engine::threads::Thread;
-use crate::engine::Engine;
 
 /// The virtual duration of `sched_yield` when no other thread is runnable. The duration exceeds the cost of an ordinary
 /// system call, so that yield loops advance the clock quickly.

@@ -1,13 +1,13 @@
 //! The timers that send signals: `alarm`, interval timers and POSIX timers.
 use super::time::TimeSource;
-use crate::engine::clock::{Dial, NodeClock, MICROSECOND, SECOND};
+use crate::engine::Engine;
+use crate::engine::clock::{Dial, MICROSECOND, NodeClock, SECOND};
 use crate::engine::clock_changes::Change;
 use crate::engine::collections::VecMap;
 use crate::engine::kernel::memory::{self, pair};
-use crate::engine::signals::{bit, Signals};
+use crate::engine::signals::{Signals, bit};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::event_queue::Event;
-use crate::engine::Engine;
 use libc::*;
 
 /// The virtual time that it takes to read an armed CPU-time timer.
@@ -208,10 +208,10 @@ impl Engine {
     /// Sends the signal of a POSIX timer, or counts an overrun if its previous signal is still pending.
     fn queue_timer_signal(&mut self, process: usize, id: i32, timer: &mut Timer, missed: u64) {
         let pid = self.processes[process].pid;
-        if let Some(overruns) = &mut timer.overruns {
-            if Signals::of(timer.receiver.unwrap_or(pid)).pending() & bit(timer.signal) != 0 {
-                return *overruns += missed + 1;
-            }
+        if let Some(overruns) = &mut timer.overruns
+            && Signals::of(timer.receiver.unwrap_or(pid)).pending() & bit(timer.signal) != 0
+        {
+            return *overruns += missed + 1;
         }
         timer.overruns = Some(missed);
         let mut info = [0; size_of::<siginfo_t>() / 4];

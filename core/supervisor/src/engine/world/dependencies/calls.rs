@@ -7,10 +7,10 @@ use super::Flow;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::VecMap;
 use crate::engine::long_waits::OWN_WAIT_OBJECTS;
+use crate::engine::world::World;
 use crate::engine::world::links::Link;
 use crate::engine::world::object::Kind;
-use crate::engine::world::World;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The number of distinct durations that one histogram holds.

@@ -4,9 +4,9 @@ use super::relays::Relaying;
 use super::{Disruption, Lookup, Side};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
-use crate::engine::world::links::Link;
 use crate::engine::world::World;
-use serde_json::{json, Value};
+use crate::engine::world::links::Link;
+use serde_json::{Value, json};
 
 /// Reads an optional duration in milliseconds, and returns it in nanoseconds.
 pub(super) fn duration(command: &Value, name: &str) -> Result<Option<u64>, String> {

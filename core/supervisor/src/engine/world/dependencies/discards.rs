@@ -1,13 +1,13 @@
 //! The fault `discard`: a stream loses its data, and ends at the heal or after a silence.
 //!
 //! It has to end, because TCP never delivers the bytes that follow a gap.
-use super::relays::Relaying;
 use super::Disruption;
+use super::relays::Relaying;
+use crate::engine::world::World;
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::links::Link;
-use crate::engine::world::tcp::timers::Timer;
 use crate::engine::world::tcp::Segment;
-use crate::engine::world::World;
+use crate::engine::world::tcp::timers::Timer;
 
 impl World {
     /// Registers the socket `to` with each fault that discards its stream, unless it is known there and no data has

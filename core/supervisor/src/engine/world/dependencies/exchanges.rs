@@ -11,11 +11,11 @@ use super::{Flow, Side};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::{VecMap, VecSet};
 use crate::engine::random::Random;
+use crate::engine::world::World;
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::links::{Link, Message, Packet};
-use crate::engine::world::tcp::timers::Timer;
 use crate::engine::world::tcp::Segment;
-use crate::engine::world::World;
+use crate::engine::world::tcp::timers::Timer;
 use std::collections::BTreeMap;
 
 const GAP: u64 = MILLISECOND;

@@ -9,12 +9,12 @@ mod relays;
 mod requests;
 mod sweep;
 
-use super::event_queue::Event;
-use super::links::{Fate, Link, Message, Packet, LOCAL_DELAY};
-use super::stream::Stage;
-use super::tcp::timers::{RETRY, RETRY_MAX};
-use super::tcp::Segment;
 use super::World;
+use super::event_queue::Event;
+use super::links::{Fate, LOCAL_DELAY, Link, Message, Packet};
+use super::stream::Stage;
+use super::tcp::Segment;
+use super::tcp::timers::{RETRY, RETRY_MAX};
 use crate::engine::collections::VecMap;
 use crate::engine::random::Random;
 use relays::{Relay, Relaying};
@@ -110,11 +110,7 @@ impl Fault {
 
 impl Flow {
     fn side_of(self, socket: usize) -> Side {
-        if socket == self.client {
-            Side::Client
-        } else {
-            Side::Server
-        }
+        if socket == self.client { Side::Client } else { Side::Server }
     }
 }
 

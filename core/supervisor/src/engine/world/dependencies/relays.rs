@@ -5,11 +5,11 @@
 //! packets themselves would not do: a heal could not speed up those that are already in flight.
 use super::{Disruption, Flow, Side};
 use crate::engine::clock::SECOND;
+use crate::engine::world::World;
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::links::{Link, Packet};
-use crate::engine::world::tcp::timers::Timer;
 use crate::engine::world::tcp::Segment;
-use crate::engine::world::World;
+use crate::engine::world::tcp::timers::Timer;
 use std::collections::VecDeque;
 
 /// A slow stream arrives in this many pieces a second, so that it triggers no usual read timeout.

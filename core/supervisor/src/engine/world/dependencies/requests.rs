@@ -2,7 +2,7 @@
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::VecMap;
 use crate::engine::world::World;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 const STEP: u64 = 100 * MILLISECOND;

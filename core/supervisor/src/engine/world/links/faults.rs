@@ -1,5 +1,5 @@
 //! The faults that drop, reject or delay packets, and the transit times that result.
-use super::{Link, LOCAL_DELAY};
+use super::{LOCAL_DELAY, Link};
 use crate::engine::collections::VecMap;
 use crate::engine::random::Random;
 use crate::engine::world::tcp::timers::RETRY_MAX;

@@ -5,13 +5,13 @@
 //! retransmission; see `tcp::timers`.
 mod faults;
 
+use super::World;
 use super::address::Address;
 use super::datagram::Datagram;
 use super::event_queue::Event;
 use super::maelstrom;
-use super::tcp::timers::{OPEN_RETRY, RETRY, RETRY_MAX};
 use super::tcp::Segment;
-use super::World;
+use super::tcp::timers::{OPEN_RETRY, RETRY, RETRY_MAX};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::VecMap;
 use faults::Transit;

@@ -6,15 +6,15 @@ pub mod splitting;
 mod staggering;
 pub mod timers;
 
-use super::address::{is_wildcard, source, target, Address};
-use super::dependencies::{exchanges::Turn, Flow, PROBE_PRIORITY};
+use super::World;
+use super::address::{Address, is_wildcard, source, target};
+use super::dependencies::{Flow, PROBE_PRIORITY, exchanges::Turn};
 use super::event_queue::Event;
 use super::links::{Link, Message, Packet};
 use super::object::Kind;
 use super::ports::Protocol;
 use super::socket::Socket;
 use super::stream::{Stage, Stream};
-use super::World;
 use crate::engine::clock::{MICROSECOND, SECOND};
 use libc::*;
 

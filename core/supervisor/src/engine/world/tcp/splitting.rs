@@ -4,11 +4,11 @@
 //! meanwhile is joined to that end. The message log, the sweeps and the counts of requests therefore see whole writes.
 use super::timers::Timer;
 use crate::engine::clock::MICROSECOND;
-use crate::engine::noise::{pause, quoted, QUOTED_BYTES};
+use crate::engine::noise::{QUOTED_BYTES, pause, quoted};
 use crate::engine::random::Random;
-use crate::engine::world::event_queue::Event;
 use crate::engine::world::World;
-use serde_json::{json, Value};
+use crate::engine::world::event_queue::Event;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Data is withheld for 0.25 to 8 ms, which lets the receiver read what came before.

@@ -6,8 +6,8 @@
 use super::Segment;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::noise::pause;
-use crate::engine::world::links::{Message, Packet};
 use crate::engine::world::World;
+use crate::engine::world::links::{Message, Packet};
 
 /// Gaps last for 8 to 256 ms, from a few round trips to a retransmission timeout.
 const SHORTEST: u64 = 8 * MILLISECOND;

@@ -1,10 +1,10 @@
 //! Retransmission, keepalive and the timeouts of TCP connections, with the default parameters of Linux.
 use super::Segment;
 use crate::engine::clock::{MILLISECOND, SECOND};
+use crate::engine::world::World;
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::links::{Link, Message, Packet};
 use crate::engine::world::stream::Stage;
-use crate::engine::world::World;
 use libc::*;
 
 /// The first retransmission timeout of a segment. The timeout doubles with each attempt.
@@ -197,11 +197,7 @@ impl World {
         } else {
             tcp.probes += 1;
             let link = (stream.socket.node, tcp.remote_node);
-            if self.probe(link, socket, peer) {
-                idle
-            } else {
-                interval * SECOND
-            }
+            if self.probe(link, socket, peer) { idle } else { interval * SECOND }
         };
         self.schedule_keepalive(socket, due + wait);
     }

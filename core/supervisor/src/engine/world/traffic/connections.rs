@@ -5,8 +5,8 @@
 use super::framing::{Framing, Reply, Sending};
 use super::{Recipient, Work};
 use crate::engine::clock::MILLISECOND;
-use crate::engine::world::stream::{Stage, Stream};
 use crate::engine::world::World;
+use crate::engine::world::stream::{Stage, Stream};
 use std::cell::RefCell;
 use std::rc::Rc;
 

@@ -4,9 +4,9 @@
 //! datagram to the sender's address is the reply. Peers with fixed ports therefore pay in both directions.
 use super::framing::Reply;
 use super::{Recipient, Work};
+use crate::engine::world::World;
 use crate::engine::world::address::Address;
 use crate::engine::world::links::Link;
-use crate::engine::world::World;
 
 /// The requests from one address to which a node has not replied.
 pub(super) struct Unanswered {

@@ -7,13 +7,13 @@ pub mod framing;
 
 pub use connections::Conversation;
 
+use super::World;
 use super::address::Address;
 use super::links::Link;
-use super::World;
 use crate::engine::clock::{SECOND, START};
-use crate::engine::collections::{json_object, VecMap};
+use crate::engine::collections::{VecMap, json_object};
 use framing::{Rejections, Reply};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a node must have done before it can make a write.

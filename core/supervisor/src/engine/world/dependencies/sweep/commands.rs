@@ -1,6 +1,6 @@
 //! The control commands of the sweep. The crate documentation describes them.
 use crate::engine::world::World;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 impl World {
     pub fn sweep_command(&mut self, command: &Value) -> Result<Value, String> {
@@ -24,7 +24,13 @@ impl World {
                 self.dependencies.sweep.waiting.retain(|choice| !is_named(&choice.order));
             }
             "sweep-hits" => {
-                return Ok(self.dependencies.sweep.hits.iter().map(|(key, hit)| self.describe_hit(*key, hit)).collect())
+                return Ok(self
+                    .dependencies
+                    .sweep
+                    .hits
+                    .iter()
+                    .map(|(key, hit)| self.describe_hit(*key, hit))
+                    .collect());
             }
             _ => return Ok(self.release_hit(command["key"].as_u64().ok_or("key: expected an integer")?)),
         }

@@ -1,12 +1,12 @@
 //! Applies a behaviour to one request, and ends it.
 use super::Behaviour;
 use crate::engine::clock::SECOND;
-use crate::engine::world::dependencies::exchanges::Action;
+use crate::engine::world::World;
 use crate::engine::world::dependencies::Flow;
+use crate::engine::world::dependencies::exchanges::Action;
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::tcp::timers::Timer;
-use crate::engine::world::World;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The time within which a thread must wait for something after its request, in order to be stalled.
 const STALL_PATIENCE: u64 = SECOND;

@@ -2,10 +2,10 @@
 //!
 //! Values that are words, such as the names of users, would make the kinds grow without end. The names on a dependency
 //! therefore form a tree of words with a limited number of branches. A name that finds no room ends with `…`.
-use super::{words, Behaviour};
+use super::{Behaviour, words};
 use crate::engine::collections::VecMap;
 use crate::engine::world::dependencies::exchanges::rounded;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The number of different words that may follow the same words. Twice as many may begin a name.
 const BRANCHES_MAX: usize = 32;

@@ -14,8 +14,8 @@ mod words;
 
 use super::{Flow, Side};
 use crate::engine::collections::{VecMap, VecSet};
-use crate::engine::world::links::Link;
 use crate::engine::world::World;
+use crate::engine::world::links::Link;
 use choice::Group;
 use hits::{Choice, Hit};
 use kinds::Kinds;

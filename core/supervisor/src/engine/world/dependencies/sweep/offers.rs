@@ -5,7 +5,7 @@ use super::hits::Choice;
 use super::kinds::{Kind, Kinds};
 use super::orders::{Order, Standing};
 use super::rare::{RareChooser, Turn};
-use super::{words, Behaviour, Request, Sweep, Write};
+use super::{Behaviour, Request, Sweep, Write, words};
 use crate::engine::world::World;
 
 /// How often a rare kind of write arrives late. It does damage only if its data has changed meanwhile, and if no other

@@ -1,14 +1,14 @@
 //! The orders of the harness: which requests to disturb, when, and how.
+use super::Behaviour;
 use super::choice::Chooser;
 use super::eager::EagerChooser;
 use super::kinds::Roles;
 use super::rare::RareChooser;
-use super::Behaviour;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::{VecMap, VecSet};
+use crate::engine::world::World;
 use crate::engine::world::dependencies::commands::duration;
 use crate::engine::world::links::Link;
-use crate::engine::world::World;
 use serde_json::Value;
 
 pub struct Order {

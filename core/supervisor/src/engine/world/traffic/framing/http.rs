@@ -1,5 +1,5 @@
 //! The boundaries of HTTP/1 messages (RFC 9112, section 6.3). A message counts once its first line is complete.
-use super::scanner::{number, Line, Scanner};
+use super::scanner::{Line, Scanner, number};
 use super::{LeftProtocol, Reply, Start};
 use std::collections::VecDeque;
 

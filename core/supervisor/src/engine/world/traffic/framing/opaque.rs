@@ -3,7 +3,7 @@
 //! Each burst of a client's writes is a request, and a server's write answers all that it has read. A burst may hold
 //! more requests, so a further write of the server is an answer too if the client made a further write, or if the
 //! server has read more. A request and a reply that are both written in pieces therefore cost too much.
-use super::{contains, Rejections, Reply, Sending};
+use super::{Rejections, Reply, Sending, contains};
 use std::collections::VecDeque;
 
 #[derive(Default)]

@@ -1,5 +1,5 @@
 //! The protocol of Redis, in versions 2 and 3. Each outermost value is a request or a reply.
-use super::scanner::{number, Line, Scanner};
+use super::scanner::{Line, Scanner, number};
 use super::{LeftProtocol, Reply, Start};
 
 /// The error codes with which a server declines to execute a command for now, or refers to another server.
