@@ -101,7 +101,7 @@ _RUNNERS = {
         "OutageTest.java",
         helpers=("Faults.java",),
         builds=(
-            f"mvn -q dependency:copy -Dartifact=org.junit.platform:{_JUNIT}:1.13.4 -Dmdep.stripVersion "
+            f"mvn -q dependency:copy -Dartifact=org.junit.platform:{_JUNIT}:6.1.3 -Dmdep.stripVersion "
             "-DoutputDirectory=tests/build",
             f"javac --release 17 -cp tests/build/{_JUNIT}.jar -d tests/build/classes tests/Faults.java tests/{{test}}",
         ),

@@ -38,7 +38,7 @@ def build(version: str | None = None) -> None:
     if made.exists():
         return
     if shutil.which("go") is None:
-        raise Unsupported("hashicorp-raft needs Go 1.23 or later on this machine to build its server")
+        raise Unsupported("hashicorp-raft needs Go 1.27 or later on this machine to build its server")
     try:
         made.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=made.parent) as place:

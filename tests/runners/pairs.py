@@ -73,7 +73,7 @@ func TestCheckout(t *testing.T) {
 }
 func TestPing(t *testing.T) {}
 """
-    _write(folder, "go.mod", "module example.com/shop\n\ngo 1.22\n")
+    _write(folder, "go.mod", "module example.com/shop\n\ngo 1.27\n")
     _write(folder, "shop_test.go", source)
     _call(folder, "go", "test", "-c", "-vet=off", "-o", "shop.test")
     _call(folder, "go", "get", "github.com/jstemmer/go-junit-report/v2@v2.1.0")
@@ -105,7 +105,7 @@ fn checkout() {
 #[test]
 fn ping() {}
 """
-    _write(folder, "Cargo.toml", '[package]\nname = "shop"\nversion = "0.1.0"\nedition = "2021"\n[workspace]\n')
+    _write(folder, "Cargo.toml", '[package]\nname = "shop"\nversion = "0.1.0"\nedition = "2024"\n[workspace]\n')
     _write(folder, "src/lib.rs", source)
     _call(folder, "cargo", "test", "--offline", "--no-run", "--lib")
     [program] = (path for path in folder.glob("target/debug/deps/shop-*") if os.access(path, os.X_OK))

@@ -18,7 +18,7 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
-JUNIT = "org.junit.platform:junit-platform-console-standalone:1.13.4"
+JUNIT = "org.junit.platform:junit-platform-console-standalone:6.1.3"
 NODE_PACKAGES = ("vitest@3", "jest@29", "mocha@10")
 
 
@@ -80,7 +80,7 @@ class Call:
 
 
 def go(folder: Path) -> list[Call]:
-    _write(folder, "go.mod", "module example.com/suite\n\ngo 1.20\n")
+    _write(folder, "go.mod", "module example.com/suite\n\ngo 1.27\n")
     for file in FILES:
         source = f"""package {file}
 import ("net/http"; "os"; "strings"; "testing")
@@ -99,7 +99,7 @@ func check(t *testing.T, n string) {{
 
 
 def cargo(folder: Path) -> list[Call]:
-    _write(folder, "Cargo.toml", '[package]\nname = "suite"\nversion = "0.1.0"\nedition = "2021"\n[workspace]\n')
+    _write(folder, "Cargo.toml", '[package]\nname = "suite"\nversion = "0.1.0"\nedition = "2024"\n[workspace]\n')
     for file in FILES:
         source = """use std::io::{Read, Write};
 fn check(n: &str) {
@@ -241,7 +241,7 @@ def junit(folder: Path) -> list[Call]:
 
 _POM = """<project><modelVersion>4.0.0</modelVersion>
 <groupId>example</groupId><artifactId>suite</artifactId><version>1</version>
-<properties><maven.compiler.source>17</maven.compiler.source><maven.compiler.target>17</maven.compiler.target>
+<properties><maven.compiler.source>25</maven.compiler.source><maven.compiler.target>25</maven.compiler.target>
 <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding></properties>
 <dependencies><dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId>
 <version>5.10.2</version><scope>test</scope></dependency></dependencies>

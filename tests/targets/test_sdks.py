@@ -78,7 +78,7 @@ def go(version: str, cgo: str) -> Callable[[Path], list[str]]:
 
 
 def rust(folder: Path) -> list[str]:
-    manifest = """[package]\nname = "main"\nedition = "2021"\n[[bin]]\nname = "main"\npath = "main.rs"
+    manifest = """[package]\nname = "main"\nedition = "2024"\n[[bin]]\nname = "main"\npath = "main.rs"
         [dependencies]\nantithesis_sdk = "=0.4.0"\nserde_json = "1"\n[profile.dev]\ndebug = false"""
     build(folder, {"main.rs": RUST, "Cargo.toml": manifest}, "cargo build --quiet --target-dir target")
     return ["./target/debug/main"]

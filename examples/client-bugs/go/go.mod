@@ -1,6 +1,6 @@
 module tests
 
-go 1.21
+go 1.27
 
 require github.com/redis/go-redis/v9 v9.7.1
 

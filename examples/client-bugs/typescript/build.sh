@@ -8,5 +8,5 @@ splitbrain new target build/starter --language node >/dev/null
 cp build/starter/tests/faults.mjs build/starter/tests/faults.d.mts .
 
 npm install --no-audit --no-fund --save-exact "ioredis@$version"
-npx tsc --strict --skipLibCheck --module nodenext --outDir build blocked.test.ts
+npx tsc --strict --skipLibCheck --module nodenext --types node --outDir build blocked.test.ts
 cp faults.mjs build

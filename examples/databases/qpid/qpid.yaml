@@ -1,4 +1,4 @@
-# Apache Qpid Broker-J with its Derby store. Needs Java 17 and Maven. In this directory:
+# Apache Qpid Broker-J with its Derby store. Needs Java 25 and Maven. In this directory:
 #
 #     mvn dependency:copy-dependencies -DoutputDirectory=lib
 #     javac -proc:none -cp 'lib/*' -d classes Broker.java

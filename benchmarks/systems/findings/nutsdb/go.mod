@@ -1,6 +1,6 @@
 module server
 
-go 1.26.8
+go 1.27
 
 require github.com/nutsdb/nutsdb v1.1.0
 
