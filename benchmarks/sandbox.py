@@ -99,7 +99,7 @@ class Sandbox:
             return Execution(output, {"ended": "until" if has_ended else "hang"})
         try:
             return Execution(output, json.loads(report.read_text().splitlines()[-1]))
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             return Execution(output, {"ended": "crash", "why": report.read_text()[-600:]})
 
     def _remove_home(self) -> None:

@@ -129,7 +129,7 @@ def _reported(poll: Request) -> list[Change]:
     """Parses the changes that a poll returned. Raises `HistoryError`."""
     try:
         changes = [Change(revision, str(key), number, poll) for revision, key, number in poll.got]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         changes = [Change(-1, "", -1, poll)]
     if not all(_is_whole(change.revision) and _is_whole(change.number) for change in changes):
         raise poll.malformed("a poll must return [[revision, key, number], ...]")

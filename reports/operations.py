@@ -115,15 +115,17 @@ def _columns(history: History, answers: Answers) -> tuple[dict[str, object], lis
     processes: memoryview[int] = history.column("process")
     # Encode process and node as one number, because most processes use only one node.
     nodes = len(answers.nodes) + 1
-    askers = list(map(add, map(mul, map(processes.__getitem__, answers.index), repeat(nodes)), answers.node))
+    askers = list(
+        map(add, map(mul, map(processes.__getitem__, answers.index), repeat(nodes)), answers.node, strict=False)
+    )
     workers = {asker: place for place, asker in enumerate(dict.fromkeys(askers))}
     columns = [
-        array("I", map(sub, starts, chain((0,), starts))),
-        array("I", map(sub, ends, starts)),
+        array("I", map(sub, starts, chain((0,), starts), strict=False)),
+        array("I", map(sub, ends, starts, strict=True)),
         _kinds(answers),
         array("I", map(workers.__getitem__, askers)),
         array("I", map((1).__add__, answers.key)),
-        array("I", map(sub, answers.index, chain((0,), answers.index))),
+        array("I", map(sub, answers.index, chain((0,), answers.index), strict=False)),
     ]
     head = {
         "ops": len(answers),
@@ -146,7 +148,12 @@ def _unit(answers: Answers, ended_ns: Sequence[int]) -> int:
     """
     invoked = answers.invoked_ns
     largest = max(
-        chain(map(sub, ended_ns, invoked), map(sub, islice(invoked, 1, None), invoked), invoked[:1]), default=0
+        chain(
+            map(sub, ended_ns, invoked, strict=False),
+            map(sub, islice(invoked, 1, None), invoked, strict=False),
+            invoked[:1],
+        ),
+        default=0,
     )
     unit_ns = 1000
     while largest // unit_ns >= NUMBER_MAX:
@@ -162,7 +169,7 @@ def _kinds(answers: Answers) -> array[int]:
         refused if kind == fail and served else places[kind]
         for kind, served in zip(answers.outcome, answers.served, strict=True)
     )
-    return array("I", map(add, map(len(OUTCOMES).__mul__, answers.f), outcomes))
+    return array("I", map(add, map(len(OUTCOMES).__mul__, answers.f), outcomes, strict=False))
 
 
 def _rows(history: History, answers: Answers, violation: Violation) -> list[int]:

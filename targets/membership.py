@@ -6,20 +6,17 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeVar
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.targets.request_errors import Unanswered, failure
 
-T = TypeVar("T")
-
 READ_S_MAX, CHANGE_S_MAX = 5.0, 10.0
 TRIES, PAUSE_S = 5, 1.0
 
 
-async def read(system: str, ask: Callable[[], Awaitable[T]]) -> T:
+async def read[T](system: str, ask: Callable[[], Awaitable[T]]) -> T:
     """Calls `ask` to query the members of a cluster, and returns the result.
 
     A failed query is retried, because an election may be in progress. Raises `NodeError` after `TRIES` failures.

@@ -151,7 +151,7 @@ async def replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
     answer = await _request(cluster, node, "copy", seconds=ANSWER_S_MAX)
     try:
         state: Any = json.loads(answer or "")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return {key: json.dumps(value) for key, value in state.items()} if isinstance(state, dict) else None
 
@@ -170,7 +170,7 @@ async def _request(cluster: Cluster, node: str, *words: str, seconds: float = AS
     try:
         async with asyncio.timeout(seconds):
             return (await line.ask(*words))[1]
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
     finally:
         line.drop()

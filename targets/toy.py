@@ -208,5 +208,5 @@ async def _ask(cluster: Cluster, node: str, body: dict[str, Any]) -> dict[str, A
                 return await connection.call(body)
             finally:
                 await connection.close()
-    except (TimeoutError, OSError, RpcError):
+    except TimeoutError, OSError, RpcError:
         return None

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import closing
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.clusters.sim import SimCluster
@@ -26,8 +26,6 @@ from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, W
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.workloads.register import Register
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True)
 class Played:
@@ -37,7 +35,7 @@ class Played:
     logs: dict[str, list[str]]
 
 
-def in_virtual_time(main: Coroutine[Any, Any, T]) -> T:
+def in_virtual_time[T](main: Coroutine[Any, Any, T]) -> T:
     """Like `asyncio.run`, on a loop whose clock advances only while every task waits."""
     with closing(SimLoop()) as loop:
         return loop.run_until_complete(main)

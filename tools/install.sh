@@ -3,10 +3,11 @@
 set -eu
 python=$1 venv=$2 tools=$(dirname "$0")
 "$tools/check-base.sh" "$python"
-[ -x "$venv/bin/python" ] || "$python" -m venv "$venv"
+# Tests run the environment as other users, who may not follow a link through a home directory, such as pyenv's.
+[ -x "$venv/bin/python" ] || "$("$python" -c 'import os, sys; print(os.path.realpath(sys.executable))')" -m venv "$venv"
 if ! [ -x "$venv/bin/maturin" ]; then
     echo "installing the build tool ..." >&2
-    "$venv/bin/python" -m pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2'
+    "$venv/bin/python" -m pip install --quiet --disable-pip-version-check 'maturin>=1.17,<2'
 fi
 echo "building the Rust core: 2 to 6 minutes on two cores ..." >&2
 unset CONDA_PREFIX # maturin refuses to choose between two environments

@@ -27,7 +27,6 @@ mmdebstrap mmdebstrap
 gdb gdb
 skopeo skopeo
 docker-registry docker-registry
-zstd zstd
 busybox busybox-static
 musl-gcc musl-tools
 bzip2 bzip2

@@ -11,7 +11,7 @@ if [ -e "$what" ]; then what=$(cd "$(dirname "$what")" && pwd)/$(basename "$what
 place=$(mktemp -d "${TMPDIR:-/tmp}/splitbrain.XXXXXX")
 trap 'rm -rf "$place"' EXIT
 trap 'exit 1' INT TERM
-"$python" -m venv "$place/venv"
+"$("$python" -c 'import os, sys; print(os.path.realpath(sys.executable))')" -m venv "$place/venv"
 "$place/venv/bin/python" -m pip install --quiet --no-compile --disable-pip-version-check "$what" pytest
 cd "$place"
 PATH=$place/venv/bin:$PATH

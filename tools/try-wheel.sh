@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 tried=0
 shorter=
-for version in 3.11 3.12 3.13; do
+for version in 3.14 3.15; do
     # The system's Python comes first, because every user may run it.
     for python in "/usr/bin/python$version" "python$version" "${PYENV_ROOT:-$HOME/.pyenv}"/versions/"$version".*/bin/python; do
         if "$python" -c 'import ensurepip' 2>/dev/null; then
@@ -17,4 +17,4 @@ for version in 3.11 3.12 3.13; do
         fi
     done
 done
-[ "$tried" -gt 0 ] || { echo "no supported Python (3.11 to 3.13) was found" >&2; exit 1; }
+[ "$tried" -gt 0 ] || { echo "no supported Python (3.14 or 3.15) was found" >&2; exit 1; }

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from typing import Generic, TypeVar
 
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.generators.table import Table
 
-_Value = TypeVar("_Value")
-
 
 @node
-class KeyedLoad(Generator, Generic[_Value]):
+class KeyedLoad[Value](Generator):
     """Draws a free worker, a key and a function for each operation.
 
     `shares` holds the cumulative weights of the functions, and `fresh` is the next unused value.
@@ -23,7 +20,7 @@ class KeyedLoad(Generator, Generic[_Value]):
     shares: tuple[int, ...]
     keys: int
     fresh: int
-    seen: Table[Table[_Value]]
+    seen: Table[Table[Value]]
 
     def op(self, ctx: Context) -> Answer:
         if not ctx.free:

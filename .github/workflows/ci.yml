@@ -40,7 +40,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
-        with: {python-version: "3.13"}
+        with: {python-version-file: .python-version}
       - uses: Swatinem/rust-cache@v2
         with: {workspaces: core}
       - if: runner.os == 'Linux'

@@ -20,14 +20,13 @@ jobs:
         if: always()
         with: {name: long, path: .test-results/, include-hidden-files: true}
 
-  # Users' machines: an ordinary user, and newer Pythons. Ubuntu forbids user namespaces by default.
+  # Users' machines: an ordinary user, and the newest Python. Ubuntu forbids user namespaces by default.
   quick:
     strategy:
       fail-fast: false
       matrix:
         include:
-          - {python: "3.12", namespaces: false}
-          - {python: "3.14", namespaces: true}
+          - {python: "3.14", namespaces: false}
           - {python: "3.15", namespaces: true}
     runs-on: ubuntu-24.04
     timeout-minutes: 45
@@ -45,7 +44,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
-        with: {python-version: "3.13"}
+        with: {python-version-file: .python-version}
       # Homebrew rarely builds bottles for Intel Macs, so these are the makers' own binaries.
       - name: Install Colima
         shell: bash

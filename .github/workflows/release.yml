@@ -28,9 +28,8 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: |
-            3.11
-            3.12
-            3.13
+            3.14
+            3.15
       - if: runner.os == 'Linux'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: tools/try-wheel.sh
@@ -44,7 +43,7 @@ jobs:
       - uses: PyO3/maturin-action@v1
         with: {command: sdist, args: --out dist}
       - uses: actions/setup-python@v6
-        with: {python-version: "3.12"}
+        with: {python-version: "3.15"}
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: tools/try-install.sh python3 dist/*.tar.gz
       - uses: actions/upload-artifact@v7

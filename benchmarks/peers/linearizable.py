@@ -13,7 +13,7 @@ import argparse
 import json
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from benchmarks.common import reset_peak, resident_bytes
 from splitbrain.checkers.linearizable import Linearizable
@@ -28,10 +28,7 @@ VERDICTS = {Verdict.PASS: "ok", Verdict.FAIL: "illegal", Verdict.INCONCLUSIVE: "
 """Porcupine's names for the verdicts."""
 
 
-T = TypeVar("T")
-
-
-def best(check: Callable[[], T]) -> tuple[T, float, float]:
+def best[T](check: Callable[[], T]) -> tuple[T, float, float]:
     """Repeats a short check. Returns its result, and the wall time and CPU time of the fastest repetition."""
     least, began = (float("inf"), 0.0), time.perf_counter()
     for _ in range(REPEATS_MAX):

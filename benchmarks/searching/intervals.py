@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from math import sqrt
 from random import Random
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _Z = 1.96
 _RESAMPLES = 1000
@@ -20,7 +17,7 @@ def wilson(successes: int, trials: int) -> tuple[float, float]:
     return max(0.0, (centre - spread) / (trials + _Z**2)), min(1.0, (centre + spread) / (trials + _Z**2))
 
 
-def resampled(sample: Sequence[T], random: Random) -> list[T]:
+def resampled[T](sample: Sequence[T], random: Random) -> list[T]:
     return random.choices(sample, k=len(sample))
 
 

@@ -8,7 +8,7 @@ workflow:
     - when: always
 
 .gate:
-  image: python:3.12
+  image: python:3.15
   # The builds of a branch take turns. Otherwise, the last one to end would discard the failures of the others.
   resource_group: splitbrain-$CI_COMMIT_REF_SLUG
   variables:

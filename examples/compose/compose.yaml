@@ -8,7 +8,7 @@ x-redis: &redis
   restart: unless-stopped
 
 x-app: &app
-  image: python:3.11-slim
+  image: python:3.15-slim
   working_dir: /app
   volumes: [./app:/app:ro]
   restart: unless-stopped

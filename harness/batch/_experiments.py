@@ -8,16 +8,14 @@ nothing of workers, budgets and records, and a test can send it any results.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
-from typing import TypeVar, cast
+from typing import cast
 
 from splitbrain.harness.contracts.errors import UsageError
 
-_Step = TypeVar("_Step")
-_Result = TypeVar("_Result")
-_Finding = TypeVar("_Finding")
 
-
-def conduct(steps: Generator[_Step, _Result, _Finding], execute: Callable[[_Step], _Result]) -> _Finding:
+def conduct[Step, Result, Finding](
+    steps: Generator[Step, Result, Finding], execute: Callable[[Step], Result]
+) -> Finding:
     """Executes each step of an experiment, and returns its finding. A plan that cannot run raises inside it."""
     try:
         step = next(steps)
@@ -29,4 +27,4 @@ def conduct(steps: Generator[_Step, _Result, _Finding], execute: Callable[[_Step
             else:
                 step = steps.send(result)
     except StopIteration as end:
-        return cast("_Finding", end.value)
+        return cast("Finding", end.value)

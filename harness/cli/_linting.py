@@ -153,7 +153,7 @@ def _top_level_fields(file: Path) -> dict[str, yaml.Node]:
     """Returns no fields for invalid YAML, which the reader of claims files then reports."""
     try:
         return _fields_of(yaml.compose(documents.without_fences(documents.read_text(file)), yaml.SafeLoader))
-    except (yaml.YAMLError, RecursionError):
+    except yaml.YAMLError, RecursionError:
         return {}
 
 

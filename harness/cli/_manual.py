@@ -19,7 +19,7 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
@@ -216,8 +216,6 @@ def markdown_by_anchor(page: str) -> dict[str, str]:
 def _plain(markdown: str) -> str:
     return " ".join(_MARKUP.sub("", _LINK.sub(r"\1", markdown)).split())
 
-
-_Key = TypeVar("_Key", bound=Hashable)
 
 _SECTIONS_MAX = 6
 """This many results fill a screen."""
@@ -422,9 +420,9 @@ def _ranked(entries: Sequence[_Entry], expression: str) -> list[_Entry]:
     )
 
 
-def _scores(expression: str, texts: Sequence[tuple[_Key, str]]) -> dict[_Key, float]:
+def _scores[Key: Hashable](expression: str, texts: Sequence[tuple[Key, str]]) -> dict[Key, float]:
     """Returns, for each key that has a matching text, the BM25 score of its best one."""
-    scores: dict[_Key, float] = {}
+    scores: dict[Key, float] = {}
     with _index(text for _, text in texts) as index:
         for row, score in index.execute("SELECT rowid, -rank FROM texts(?) ORDER BY rank", [expression]):
             scores.setdefault(texts[row][0], score)

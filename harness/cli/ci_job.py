@@ -33,7 +33,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
-        with: {{python-version: "3.12"}}
+        with: {{python-version: "3.15"}}
       - name: install splitbrain and its action
         env:
           SOURCE: ${{{{ secrets.{setting} || vars.{setting}{default} }}}}
@@ -112,7 +112,7 @@ def origin() -> str | None:
         address = f"{url.scheme}://{account}{url.netloc.rpartition('@')[2]}{url.path}"
         address = f"{control['vcs']}+{address}@{control['commit_id']}" if control else address
         address += f"#subdirectory={record['subdirectory']}" if record.get("subdirectory") else ""
-    except (metadata.PackageNotFoundError, OSError, ValueError, KeyError, TypeError, AttributeError):
+    except metadata.PackageNotFoundError, OSError, ValueError, KeyError, TypeError, AttributeError:
         return None
     return address if _URL.fullmatch(address) else None
 

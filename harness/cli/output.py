@@ -85,7 +85,7 @@ def secure() -> None:
         except OSError:
             os.set_inheritable(os.open(os.devnull, os.O_RDWR), True)  # gets the lowest free descriptor: `number`
     _sinks[:] = _Sink(1), _Sink(2)
-    sys.stdout, sys.stderr = map(_text, (sys.stdout, sys.stderr), _sinks)
+    sys.stdout, sys.stderr = map(_text, (sys.stdout, sys.stderr), _sinks, strict=True)
     if logging.lastResort:
         logging.lastResort.setFormatter(_PrintableFormatter())
 

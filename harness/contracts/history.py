@@ -27,8 +27,9 @@ from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.operation import Operation, Type
 
 if TYPE_CHECKING:
+    from collections.abc import Buffer
+
     import pandas
-    from typing_extensions import Buffer
 
 PROBLEMS_MAX = 100
 """The maximum number of problems reported for one history. Keeps the output short if every line is invalid."""

@@ -41,7 +41,7 @@ def settings() -> dict[str, Any]:
     """Returns the user's Docker settings. Like `docker`, ignores a file that cannot be read."""
     try:
         return dict(json.loads((directory() / _SETTINGS).read_bytes()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return {}
 
 

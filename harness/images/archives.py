@@ -9,11 +9,11 @@ import json
 import logging
 import re
 import shutil
-import subprocess
 import tarfile
 import tempfile
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from compression import zstd
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -45,7 +45,7 @@ _ATTESTATION = "unknown/unknown"
 
 _NAMES = ("org.opencontainers.image.ref.name", "io.containerd.image.name")
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
-_MALFORMED = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError)
+_MALFORMED = (tarfile.TarError, gzip.BadGzipFile, zlib.error, zstd.ZstdError, EOFError, ValueError, RecursionError)
 _MISSHAPEN = (LookupError, TypeError, AttributeError)
 
 _log = logging.getLogger(__name__)
@@ -85,11 +85,10 @@ class Archive:
 
     def unpack(self, root: Path) -> None:
         """Unpacks the image into an empty directory, and verifies the digest of each layer."""
-        self.apply(Tree(root), range(len(self.layers)), root.parent)
+        self.apply(Tree(root), range(len(self.layers)))
 
-    def apply(self, tree: Tree, places: Iterable[int], temporary: Path) -> None:
-        """Applies and verifies some layers, given by their places, and then finishes `tree`. `temporary` is a directory
-        for temporary files."""
+    def apply(self, tree: Tree, places: Iterable[int], temporary: Path | None = None) -> None:
+        """Applies and verifies some layers, given by their places, and then finishes `tree`. `temporary` is ignored."""
         digests = self.digests
         for place in places:
             step = f"unpacking layer {place + 1} of {len(digests)} of {self.label}"
@@ -98,7 +97,7 @@ class Archive:
                 stored.seek(0)
                 if size >= _QUIET_BYTES_MAX:
                     _log.warning("%s (%d MB)", step, size / 1e6)
-                with _decompressed(stored, temporary) as plain:
+                with _decompressed(stored) as plain:
                     layer = _Hashed(plain, step)
                     try:
                         tree.apply(cast("IO[bytes]", layer))
@@ -260,27 +259,21 @@ def _without_zstd(stored: IO[bytes]) -> Iterator[IO[bytes]]:
     if not is_zstd:
         yield stored
         return
-    with tempfile.TemporaryFile() as copy, _decompressed(stored, None) as plain:
+    with tempfile.TemporaryFile() as copy, _decompressed(stored) as plain:
         shutil.copyfileobj(plain, copy)
         yield copy
 
 
 @contextmanager
-def _decompressed(stored: IO[bytes], temporary: Path | None) -> Iterator[IO[bytes]]:
+def _decompressed(stored: IO[bytes]) -> Iterator[IO[bytes]]:
     magic = stored.read(len(_ZSTD))
     stored.seek(0)
     if magic.startswith(_GZIP):
         with gzip.GzipFile(fileobj=stored) as plain:
             yield cast("IO[bytes]", plain)
     elif magic == _ZSTD:
-        if shutil.which("zstd") is None:
-            raise ValueError("a layer is compressed with zstd: install the program zstd")
-        with tempfile.TemporaryFile(dir=temporary) as copy:
-            shutil.copyfileobj(stored, copy)
-            copy.seek(0)
-            with subprocess.Popen(["zstd", "-dcqq"], stdin=copy, stdout=subprocess.PIPE) as program:
-                assert program.stdout is not None
-                yield program.stdout
+        with zstd.ZstdFile(stored) as plain:
+            yield cast("IO[bytes]", plain)
     else:
         yield stored
 

@@ -90,7 +90,7 @@ def _unpack(archive: Archive) -> list[str]:
         def write(entry: Path) -> None:
             (entry / layers.FILES).mkdir()
             (entry / layers.FILES).chmod(0o755)
-            archive.apply(tree := kind(entry / layers.FILES), places, entry)
+            archive.apply(tree := kind(entry / layers.FILES), places)
             layers.save_notes(entry, tree)
 
         return _stored(key, write)

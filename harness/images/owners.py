@@ -46,7 +46,7 @@ def recorded(path: Path) -> tuple[tuple[int, int] | None, int]:
     try:
         user, group, octal = (os.getxattr(path, ATTRIBUTE) if sys.platform == "linux" else b"").decode().split(":")
         return (None if "*" in (user, group) else (int(user), int(group))), int(octal, 8)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ROOT, mode
 
 

@@ -395,7 +395,7 @@ def amplification_ratios(traffic: Traffic, faults: Sequence[FaultSpan], load: In
     episodes = _episodes(faults)
     starts_ns = [load.start_ns, *(during.end_ns for _, during in episodes)]
     ends_ns = [*(during.start_ns + SECOND_NS for _, during in episodes), load.end_ns]
-    pauses = list(map(Interval, starts_ns, ends_ns))
+    pauses = list(map(Interval, starts_ns, ends_ns, strict=True))
     for calls in traffic.between_roles:
         if calls.caller == calls.callee or calls.caller not in traffic.roles.values():
             continue  # the messages between peers follow their timers

@@ -15,7 +15,7 @@ import traceback
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, runtime_checkable
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts._checker_names import printed
@@ -103,10 +103,7 @@ class Judged(Protocol):
     def anomalies(self) -> Sequence[Anomaly]: ...
 
 
-J = TypeVar("J", bound=Judged)
-
-
-def violations(claims: Sequence[J]) -> list[tuple[J, Anomaly]]:
+def violations[J: Judged](claims: Sequence[J]) -> list[tuple[J, Anomaly]]:
     """Returns a (claim, violation) pair for each distinct violation. Failed claims come first."""
     found: dict[tuple[str, str | None, tuple[int, ...]], tuple[J, Anomaly]] = {}
     for claim in sorted(claims, key=lambda claim: claim.verdict is not Verdict.FAIL):

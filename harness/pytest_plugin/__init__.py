@@ -24,13 +24,9 @@ when a test needs it.
 
 from __future__ import annotations
 
-import pytest
-
-# An installed plugin is loaded by every session, and the hooks would stop pytest 6 from starting.
-if hasattr(pytest, "StashKey"):
-    from splitbrain.harness.pytest_plugin._hooks import SUFFIXES as SUFFIXES
-    from splitbrain.harness.pytest_plugin._hooks import pytest_addoption as pytest_addoption
-    from splitbrain.harness.pytest_plugin._hooks import pytest_collect_file as pytest_collect_file
-    from splitbrain.harness.pytest_plugin._hooks import pytest_configure as pytest_configure
-    from splitbrain.harness.pytest_plugin._hooks import pytest_generate_tests as pytest_generate_tests
-    from splitbrain.harness.pytest_plugin._marker import MARKER as MARKER
+from splitbrain.harness.pytest_plugin._hooks import SUFFIXES as SUFFIXES
+from splitbrain.harness.pytest_plugin._hooks import pytest_addoption as pytest_addoption
+from splitbrain.harness.pytest_plugin._hooks import pytest_collect_file as pytest_collect_file
+from splitbrain.harness.pytest_plugin._hooks import pytest_configure as pytest_configure
+from splitbrain.harness.pytest_plugin._hooks import pytest_generate_tests as pytest_generate_tests
+from splitbrain.harness.pytest_plugin._marker import MARKER as MARKER

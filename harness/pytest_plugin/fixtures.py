@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -29,8 +29,6 @@ from splitbrain.harness.running.planning._reading.overriding import merged
 from splitbrain.harness.running.planning._resolving.claims import claims_of
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
-
-T = TypeVar("T")
 
 
 class RunTest:
@@ -79,7 +77,7 @@ class StartCluster:
     def __init__(self, fields: Mapping[str, Any]) -> None:
         self._fields = fields
 
-    def __call__(self, story: Callable[[Cluster], Awaitable[T]], **fields: Any) -> T:
+    def __call__[T](self, story: Callable[[Cluster], Awaitable[T]], **fields: Any) -> T:
         """Starts the cluster, runs `story(cluster)` and returns the result. Exceptions from `story` propagate."""
         # A plan needs an expectation. Every workload supports `availability`, and this fixture never checks it.
         experiment = _admitted(merged({**self._fields, "expect": ["availability"]}, fields, Path.cwd()))
@@ -95,7 +93,7 @@ class StartCluster:
             return cluster.run(lambda: _live(ready, cluster, story))
 
 
-async def _live(experiment: Experiment, cluster: Cluster, story: Callable[[Cluster], Awaitable[T]]) -> T:
+async def _live[T](experiment: Experiment, cluster: Cluster, story: Callable[[Cluster], Awaitable[T]]) -> T:
     running = RunningSystem(experiment, cluster)
     try:
         await running.start(experiment.needs)

@@ -247,5 +247,5 @@ def _made(factory: _Factory) -> object:
     """Creates a plugin with default options. Returns None if the factory raises an exception."""
     try:
         return factory()
-    except (Exception, SystemExit):
+    except Exception, SystemExit:
         return None

@@ -40,5 +40,5 @@ def current_report(store: Store, name: RunName, stored: bytes) -> bytes:
         return stored
     try:
         return html.report(load_run(store, name)).encode()
-    except (SplitbrainError, OSError, ValueError, LookupError, TypeError):  # an anomaly's details are not validated
+    except SplitbrainError, OSError, ValueError, LookupError, TypeError:  # an anomaly's details are not validated
         return stored

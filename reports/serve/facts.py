@@ -238,5 +238,5 @@ def _began(name: RunName, otherwise_s: float) -> float:
     try:
         found = _STAMP.match(name.run)
         return datetime.strptime(found[1], "%Y%m%dT%H%M%S").replace(tzinfo=UTC).timestamp() if found else otherwise_s
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return otherwise_s

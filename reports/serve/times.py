@@ -18,5 +18,5 @@ def machine(at_s: float) -> str:
 def _at(at_s: float) -> datetime:
     try:
         return datetime.fromtimestamp(at_s, UTC)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return datetime.fromtimestamp(0, UTC)

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.targets._protocols.access import Access, Security, TlsStart
@@ -16,8 +15,6 @@ from splitbrain.targets._protocols.tls import Untrusted, demands_certificate
 from splitbrain.targets._protocols.wire import Encrypted
 from splitbrain.targets.readiness import POLL_S, TRY_S_MAX
 from splitbrain.targets.request_errors import NotSent, Unanswered
-
-Result = TypeVar("Result")
 
 DOUBT_S = 3.0
 """The time after which a symptom that starting servers also show is taken seriously."""
@@ -57,7 +54,7 @@ def leftovers(protocol: str, what: str) -> UsageError:
     return UsageError(f"{protocol}: {what}, which would spoil the verdict; start the servers without that data")
 
 
-async def prepared(
+async def prepared[Result](
     protocol: str, servers: Access, greeting: Greeting, attempt: Callable[[], Awaitable[Result]]
 ) -> Result:
     """Waits until every node speaks the protocol, and repeats `attempt` until it does not raise `Unanswered`.
@@ -80,7 +77,7 @@ async def prepared(
         raise NodeError(f"{protocol}: the servers did not become ready within {limit_s:g} s: {problem}") from None
 
 
-async def _repeat(attempt: Callable[[], Awaitable[Result]], end_s: float) -> Result:
+async def _repeat[Result](attempt: Callable[[], Awaitable[Result]], end_s: float) -> Result:
     clock = asyncio.get_running_loop().time
     doubted_since_s = None
     while True:
@@ -100,7 +97,7 @@ async def _repeat(attempt: Callable[[], Awaitable[Result]], end_s: float) -> Res
         await asyncio.sleep(POLL_S)
 
 
-async def _in_time(attempt: Callable[[], Awaitable[Result]]) -> Result:
+async def _in_time[Result](attempt: Callable[[], Awaitable[Result]]) -> Result:
     try:
         async with asyncio.timeout(TRY_S_MAX):
             return await attempt()
@@ -108,7 +105,7 @@ async def _in_time(attempt: Callable[[], Awaitable[Result]]) -> Result:
         raise NotSent(f"no response within {TRY_S_MAX:g} s") from None
 
 
-async def _entering(protocol: str, security: Security, attempt: Callable[[], Awaitable[Result]]) -> Result:
+async def _entering[Result](protocol: str, security: Security, attempt: Callable[[], Awaitable[Result]]) -> Result:
     """Makes the attempt without a login, and then with each method that the servers offer if they demand one."""
     security.use(None)
     security.may_demand_login = False

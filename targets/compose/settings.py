@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import reduce
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import BaseModel, Field, ValidationError
 
@@ -26,8 +26,6 @@ COMPOSE = "compose"
 """The field in a separate settings file that holds the path of the compose file, or a list of files to merge."""
 
 INTERPOLATE = "interpolate"
-
-_Model = TypeVar("_Model", bound=BaseModel)
 
 
 class Reading(Strict):
@@ -121,7 +119,7 @@ def _files(settings: Document, folder: Path) -> list[Path]:
     return files if isinstance(named, list) else [*files, *loading.automatic_overrides(files[0])]
 
 
-def validated(model: type[_Model], value: Any, document: Document, **context: Any) -> _Model:
+def validated[Model: BaseModel](model: type[Model], value: Any, document: Document, **context: Any) -> Model:
     """Validates a part of the settings. Raises `PlanError` with the line in `document`."""
     try:
         return model.model_validate(value, context=context)

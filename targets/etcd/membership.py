@@ -96,7 +96,7 @@ async def _promote(cluster: Cluster, learner: Member) -> None:
         try:
             await _changed(cluster, await _leader(cluster), "/v3/cluster/member/promote", {"ID": learner.id})
             break
-        except (Failed, Indeterminate):
+        except Failed, Indeterminate:
             if not left:
                 raise
 
@@ -156,6 +156,6 @@ def _config(node: str, text: str) -> dict[str, Any]:
         config = json.loads(text)
         if isinstance(config["data-dir"], str) and isinstance(config["initial-advertise-peer-urls"], str):
             return dict(config)
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         pass
     raise NodeError(f"{node}: {CONFIG} no longer holds the configuration that splitbrain wrote")

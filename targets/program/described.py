@@ -435,7 +435,7 @@ class Described:
                 if self._api and answer.status in HOST_REFUSALS:
                     return await connection.ask("GET", path, headers={"Host": LOCAL_HOST})
                 return answer
-        except (Unanswered, TimeoutError):
+        except Unanswered, TimeoutError:
             return None
         finally:
             connection.drop()

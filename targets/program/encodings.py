@@ -64,7 +64,7 @@ def parse(content: bytes) -> Any:
     text = content.decode("utf-8-sig").strip()
     try:
         value = json.loads(text) if text else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text
     return text if isinstance(value, float) else value  # `31e2` is more likely hexadecimal than a number
 

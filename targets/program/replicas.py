@@ -43,7 +43,7 @@ def _entries(text: str) -> dict[str, str]:
     """Parses a JSON object, a JSON list, or lines that each begin with a key. The order of the entries is ignored."""
     try:
         parsed = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         parsed = None
     if isinstance(parsed, dict):
         return {key: _text(value) for key, value in parsed.items()}

@@ -57,7 +57,7 @@ def result(answer: Answer, path: Any, key: Any = None) -> Any:
     except LookupError:
         kind = Absent if isinstance(answer.body, Mapping | list) else Malformed
         raise kind(f"the response has no {path}: {answer.excerpt!r}") from None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise Malformed(f"{path} cannot be decoded: {answer.excerpt!r}") from None
 
 

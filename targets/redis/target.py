@@ -202,7 +202,7 @@ async def _knows_all(cluster: Cluster, node: str) -> None:
                     line.close()
                 if (replicas, sentinels) == (others, others) and await _replicated(cluster, node):
                     return
-        except (TimeoutError, Unanswered):
+        except TimeoutError, Unanswered:
             pass
         await asyncio.sleep(POLL_S)
     raise TimeoutError
@@ -227,7 +227,7 @@ async def _role(cluster: Cluster, node: str) -> str | None:
                 return await role(line)
             finally:
                 line.close()
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
 
 
@@ -244,7 +244,7 @@ async def _latest(cluster: Cluster, node: str) -> tuple[int, str] | None:
             finally:
                 line.close()
             return latest, await primary_of(cluster, node)
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
 
 

@@ -41,7 +41,7 @@ async def copy(cluster: Cluster, node: str) -> dict[str, str] | None:
     try:
         async with asyncio.timeout(COPY_S_MAX) as timeout:
             return await _files(session, timeout)
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
     finally:
         session.drop()

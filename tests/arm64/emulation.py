@@ -9,6 +9,6 @@ from tools.arm64.machine import TIMEOUT_S
 
 EMULATED = [
     pytest.mark.network,  # the host downloads the machine's packages
-    needs("qemu-system-aarch64", "aarch64-linux-gnu-gcc", "python3.11", "apt-get", "cargo"),
+    needs("qemu-system-aarch64", "aarch64-linux-gnu-gcc", "python3.11", "apt-get", "cargo", "micromamba"),
     pytest.mark.timeout(2 * TIMEOUT_S),  # the first test also builds the machine and its software
 ]

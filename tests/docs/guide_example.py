@@ -39,7 +39,7 @@ def copy_to(folder: Path) -> None:
     library = standard_library(EXAMPLE / "app", "tests", "web", "worker")
     archives = {
         "redis:7": images.oci_archive(folder / "redis.tar", images.programs("sh", "redis-server", "redis-cli")),
-        "python:3.11-slim": images.oci_archive(
+        "python:3.15-slim": images.oci_archive(
             folder / "python.tar", images.programs("sleep", PYTHON), library, Env=["PYTHONHOME=/usr"]
         ),
     }

@@ -102,6 +102,6 @@ def test_the_compose_file_has_the_same_double_charge(tmp_path: Path, monkeypatch
     layers = images.programs("sleep", PYTHON), standard_library(folder, "web", "uuid")
     image = images.oci_archive(tmp_path / "python.tar", *layers, Env=["PYTHONHOME=/usr"])
     compose = folder / "compose.yaml"
-    compose.write_text(compose.read_text().replace("python:3.11-slim", json.dumps(image)))
+    compose.write_text(compose.read_text().replace("python:3.15-slim", json.dumps(image)))
     run = failed_run(replace(recipe.search, script="splitbrain test compose.yaml"), folder)
     assert re.search(r"order-\d+ was charged \d times", (run / "verdict.json").read_text())

@@ -6,9 +6,9 @@ import json
 import re
 from dataclasses import fields
 from pathlib import Path
+from typing import is_typeddict
 
 import pytest
-from typing_extensions import is_typeddict
 
 from splitbrain.harness.batch._overload import TippingPoint
 from splitbrain.harness.batch.campaign._costs import USUAL

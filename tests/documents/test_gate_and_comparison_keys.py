@@ -2,9 +2,9 @@
 
 import ast
 from pathlib import Path
+from typing import is_typeddict
 
 import pytest
-from typing_extensions import is_typeddict
 
 from splitbrain.harness.contracts._documents import comparison, gate
 

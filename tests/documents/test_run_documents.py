@@ -7,10 +7,10 @@ import re
 import shutil
 import zipfile
 from pathlib import Path
+from typing import is_typeddict
 
 import pytest
 from cli.conftest import ROOT, Splitbrain
-from typing_extensions import is_typeddict
 
 from splitbrain.checkers.protocol import Protocol
 from splitbrain.harness.contracts._documents import reading, run, run_commands, run_files, simulation

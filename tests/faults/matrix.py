@@ -125,5 +125,5 @@ async def ask(cluster: Any, node: str, what: str, timeout_s: float = ANSWER_S, *
                 return await connection.call({"type": what, **given})
             finally:
                 await connection.close()
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         return None

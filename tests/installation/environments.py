@@ -15,7 +15,7 @@ from tests.cli.conftest import ROOT, TIMEOUT_S
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 
-BEFORE_2024 = ("--exclude-newer=2023-12-31", "--exclude-newer-package=kio=2100-01-01")
+OLD_RELEASES = ("--exclude-newer=2025-10-31", "--exclude-newer-package=kio=2100-01-01")
 """The options with which uv installs old versions. `kio` has no release that old."""
 
 
@@ -42,10 +42,10 @@ def wheel_in(folder: Path) -> Path:
     requirements = [f"Requires-Dist: {requirement}" for requirement in PROJECT["dependencies"]]
     records = {
         "METADATA": ["Metadata-Version: 2.1", "Name: splitbrain", f"Version: {PROJECT['version']}", *requirements],
-        "WHEEL": ["Wheel-Version: 1.0", "Root-Is-Purelib: false", f"Tag: cp311-abi3-{platform}"],
+        "WHEEL": ["Wheel-Version: 1.0", "Root-Is-Purelib: false", f"Tag: cp314-abi3-{platform}"],
         "entry_points.txt": list(_entry_points()),
     }
-    wheel = folder / f"{stem}-cp311-abi3-{platform}.whl"
+    wheel = folder / f"{stem}-cp314-abi3-{platform}.whl"
     with zipfile.ZipFile(wheel, "w") as archive:
         for top in (ROOT / "src", ROOT / "tools/startup/purelib"):
             for file in _files_in(top):

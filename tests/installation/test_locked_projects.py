@@ -1,4 +1,4 @@
-"""splitbrain installs beside the dependencies that a project locked in 2024, and runs a scenario there."""
+"""splitbrain installs beside the dependencies that a project locked in 2025, and runs a scenario there."""
 
 from __future__ import annotations
 

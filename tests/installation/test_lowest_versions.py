@@ -9,7 +9,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from tests.cli.conftest import ROOT, TIMEOUT_S
-from tests.installation.environments import BEFORE_2024, PROJECT, Environment, wheel_in
+from tests.installation.environments import OLD_RELEASES, PROJECT, Environment, wheel_in
 from tests.scenarios.project import Project
 from tests.supervised import needs_supervisor
 from tests.tiers import WITHOUT_PREREQUISITES
@@ -58,8 +58,8 @@ def test_every_dependency_has_only_a_lower_bound() -> None:
 def test_tests_pass_with_the_lowest_versions(tmp_path: Path, use: str) -> None:
     environment = Environment(tmp_path / "venv")
     lowest = [str(requirement).replace(">=", "==") for requirement in REQUIREMENTS]
-    environment.install(*BEFORE_2024, *lowest, wheel_in(tmp_path))
-    environment.install(*lowest, *PROJECT["optional-dependencies"]["test"], "pyarrow==20.0.0")  # accepts NumPy 1
+    environment.install(*OLD_RELEASES, *lowest, wheel_in(tmp_path))
+    environment.install(*lowest, *PROJECT["optional-dependencies"]["test"])
     command = [environment.python, "-m", "pytest", f"--basetemp={tmp_path / 'tests'}", *USES[use]]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -70,12 +70,11 @@ def test_tests_pass_with_the_lowest_versions(tmp_path: Path, use: str) -> None:
 @pytest.mark.modules("uv")
 def test_other_tests_pass_on_any_pytest(tmp_path: Path) -> None:
     environment = Environment(tmp_path / "venv")
-    environment.install(*BEFORE_2024, wheel_in(tmp_path))
+    environment.install(*OLD_RELEASES, wheel_in(tmp_path))
     project = Project(tmp_path / "project", environment.python)
     project.write_tests("def test_unrelated(): pass\ndef test_scenario(system): pass\n")
     for versions, outcome, reason in (
-        (["pytest==6.2.5", "pluggy==0.13.1"], "error", "fixture 'system' not found"),
-        (["pytest==7.3.1", "pluggy==1.0.0"], "error", "needs pytest 7.4 or newer"),
+        (["pytest==7.3.2", "pluggy==1.0.0"], "error", "needs pytest 7.4 or newer"),  # older ones fail on Python 3.14
         (["pytest==8.4.0"], "passed", ""),
     ):
         environment.install(*versions)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.installation.environments import BEFORE_2024, Environment, wheel_in
+from tests.installation.environments import OLD_RELEASES, Environment, wheel_in
 from tests.scenarios.project import Project
 from tests.supervised import needs_supervisor
 
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.network, pytest.mark.modules("uv"), needs_supervisor]
 PLUGINS = ("asyncio", "check", "cov", "django", "env", "mock", "randomly", "rerunfailures", "timeout", "xdist")
 
 VERSIONS = {
-    "oldest": ["pytest==7.4.0", "pluggy==1.0.0", *BEFORE_2024],
+    "oldest": ["pytest==7.4.0", "pluggy==1.0.0", *OLD_RELEASES],
     "newest": ["pytest"],
 }
 

@@ -11,11 +11,9 @@ from docker import errors
 
 from splitbrain.harness._launcher.image import chain, installation, stages
 from splitbrain.harness._launcher.project import Project
-from splitbrain.harness.clusters.docker.base_image import USUAL
+from splitbrain.harness.clusters.docker.base_image import BUILT, USUAL
 from splitbrain.harness.clusters.docker.image import Recipe
 from splitbrain.harness.contracts.errors import ClusterError
-
-NEWER = "python:3.99-slim-bookworm"
 
 
 class Engine:
@@ -53,17 +51,16 @@ class Engine:
 
 
 @pytest.fixture(autouse=True)
-def _one_stage_on_a_newer_python(monkeypatch: pytest.MonkeyPatch) -> None:
+def _one_stage(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stages, "of", lambda *_: [stages.Stage("tools", "", Recipe("", {}, {}, network=False))])
-    monkeypatch.setattr(chain, "_SAME_PYTHON", NEWER)
     monkeypatch.setattr(chain.ledger, "locked", nullcontext)
 
 
-@pytest.mark.parametrize("settings", [{}, {"image": NEWER}], ids=["default", "chosen"])
+@pytest.mark.parametrize("settings", [{}, {"image": USUAL}], ids=["default", "chosen"])
 def test_the_image_has_the_engines_architecture(settings: dict[str, str]) -> None:
-    engine = Engine(NEWER, "amd64")
-    assert engine.launch("x86_64", **settings) == (NEWER, "amd64")
-    assert engine.launch("aarch64", **settings) == (NEWER, "arm64")
+    engine = Engine(USUAL, "amd64")
+    assert engine.launch("x86_64", **settings) == (USUAL, "amd64")
+    assert engine.launch("aarch64", **settings) == (USUAL, "arm64")
 
 
 def test_a_foreign_base_that_cannot_be_replaced_is_named() -> None:
@@ -73,13 +70,13 @@ def test_a_foreign_base_that_cannot_be_replaced_is_named() -> None:
         engine.launch("aarch64", image="mine")
 
 
-def test_an_older_python_is_announced_each_time_and_only_used_while_the_pull_fails() -> None:
-    engine = Engine(USUAL, "arm64")
+def test_debians_older_python_does_not_replace_a_base_that_cannot_be_pulled() -> None:
+    engine = Engine(BUILT, "arm64")
     engine.is_limited = True
-    assert engine.launch("aarch64") == engine.launch("aarch64") == (USUAL, "arm64")
-    assert sum("using Python 3.11" in line for line in engine.said) == 2
+    with pytest.raises(ClusterError, match=f"there is no image {USUAL}, and it cannot be pulled: toomanyrequests"):
+        engine.launch("aarch64")
     engine.is_limited = False
-    assert engine.launch("aarch64") == (NEWER, "arm64")
+    assert engine.launch("aarch64") == (USUAL, "arm64")
 
 
 def test_the_core_of_a_free_threaded_python_is_not_copied(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,7 +110,7 @@ class Trial:
         """Returns the nemesis, or None if the options are invalid."""
         try:
             return recording_cluster.prepared(self._factory(**options))
-        except (UsageError, TypeError):
+        except UsageError, TypeError:
             return None
 
 

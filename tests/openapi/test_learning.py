@@ -55,7 +55,9 @@ def test_the_address_may_be_only_in_the_location_header():
 
 def test_nested_resources_and_a_number_within_the_parent():
     paths = ["/orgs/{org}/repos/{repo}/issues", "/orgs/{org}/repos", "/orgs"]
-    learned = Service(*map(lambda path, key: Collection(path, key=key), paths, ["index", "name", "id"])).learned()
+    learned = Service(
+        *map(lambda path, key: Collection(path, key=key), paths, ["index", "name", "id"], strict=False)
+    ).learned()
     issues = learned.resources[paths[0]]
     assert issues.read.request == "GET /orgs/<org.got.id>/repos/<repo.sent.name>/issues/<got.number>"
     assert issues.parents == {"org": "/orgs", "repo": paths[1]}

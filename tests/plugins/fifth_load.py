@@ -45,7 +45,7 @@ class CanaryLoad(Load):
             async with asyncio.timeout(0.2):
                 await client.open()
                 done = await client.invoke(op)
-        except (Failed, Indeterminate, OSError):
+        except Failed, Indeterminate, OSError:
             done = op._replace(type=Type.INFO)
         await client.close()
         journal.recorder.complete(index, journal.now(), done.type, done.value, None)

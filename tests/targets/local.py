@@ -13,14 +13,12 @@ from contextlib import asynccontextmanager, suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.processes import send, stopped, wait_gone, wait_stopped
 from splitbrain.harness.clusters.process.node import UNPRIVILEGED
 from splitbrain.harness.contracts.target import CommandService, Daemon, Target
-
-T = TypeVar("T")
 
 START_S_MAX = 60.0
 
@@ -153,7 +151,7 @@ async def _stands_still(pid: int) -> bool:
     return stopped(pid)
 
 
-async def until(check: Callable[[], Awaitable[T]], seconds: float = 20.0) -> T:
+async def until[T](check: Callable[[], Awaitable[T]], seconds: float = 20.0) -> T:
     """What `check` returns once that is true. Raises TimeoutError."""
     async with asyncio.timeout(seconds):
         for _ in range(round(seconds / 0.1)):

@@ -7,12 +7,10 @@ import socket
 import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.system import System
-
-Result = TypeVar("Result")
 
 Script = Callable[[bytes], bytes | None]
 """Returns the answer to the bytes of a request, or None to close the connection."""
@@ -54,7 +52,7 @@ class _Nodes:
                 transport.abort()
 
 
-def against(
+def against[Result](
     scripts: Script | dict[str, Script],
     action: Callable[[Servers], Awaitable[Result]],
     *,

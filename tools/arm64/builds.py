@@ -11,9 +11,11 @@ from pathlib import Path
 
 from tools.arm64.machine import CHECKOUT, HERE, building, cached
 
-_FOR_ARM64 = ("--target=aarch64-unknown-linux-gnu", "--profile=emulated")
+_FOR_ARM64 = ("--target=aarch64-unknown-linux-gnu", "--profile=emulated", "--ignore-rust-version")
 _PROGRAMS = CHECKOUT / "core/supervisor/tests/programs"
-_SITE = "lib/python3.11/dist-packages"
+_PYTHON_VERSION = "{}.{}".format(*sys.version_info)
+"""That of the host, which compiles the machine's bytecode."""
+_SITE = f"lib/python{_PYTHON_VERSION}/site-packages"
 _PLATFORMS = ("manylinux2014_aarch64", "manylinux_2_28_aarch64", "manylinux_2_34_aarch64")
 
 # The machine's compilers only copy what was compiled here. The tests end each command with the output and the source.
@@ -64,27 +66,43 @@ def _compile_programs(place: Path) -> None:
 
 
 def installed_wheel(scratch: Path) -> Path:
-    """Builds the wheel for arm64. Returns a disk on which it is installed, with its dependencies and pytest."""
+    """Builds the wheel for arm64. Returns a disk on which it is installed, with Python, its dependencies and pytest."""
     tree = scratch / "local"
     with building():
         _run(HERE / "cross.sh", Path(sys.executable).with_name("maturin"), "build", *_FOR_ARM64, "--out", scratch)
     _install(tree, "--no-deps", *scratch.glob("*.whl"))
     needed = [*tomllib.loads((CHECKOUT / "pyproject.toml").read_text())["project"]["dependencies"], "pytest"]
-    dependencies = cached("dependencies", str(needed), lambda place: _install(place, *needed))
-    _run("cp", "-a", f"{dependencies}/.", tree)
+    dependencies = cached("dependencies", f"{_PYTHON_VERSION} {needed}", lambda place: _install(place, *needed))
+    python = cached("python", _PYTHON_VERSION, _install_python)
+    _run("cp", "-a", f"{python}/.", f"{dependencies}/.", tree)
     return _disk(tree)
+
+
+def _install_python(prefix: Path) -> None:
+    """Installs conda-forge's Python, because that of Debian 12 is too old for splitbrain."""
+    options = ("--quiet", "--yes", "--platform=linux-aarch64", "--channel=conda-forge")
+    _run("micromamba", "create", *options, "--prefix", prefix, f"python={_PYTHON_VERSION}")
+    _compile_bytecode(prefix)
 
 
 def _install(prefix: Path, *arguments: str | Path) -> None:
     """Installs Python packages into a directory that becomes the machine's /usr/local."""
     site = prefix / _SITE
-    machine = ("--python-version=3.11", "--only-binary=:all:", *(f"--platform={name}" for name in _PLATFORMS))
-    _run(sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", site, *machine, *arguments)
-    _run(
-        "python3.11", "-m", "compileall", "-q", "-x", "/(numpy|pandas)/.*tests/", "-s", prefix, "-p", "/usr/local", site
+    machine = (
+        f"--python-version={_PYTHON_VERSION}",
+        "--only-binary=:all:",
+        *(f"--platform={name}" for name in _PLATFORMS),
     )
+    _run(sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", site, *machine, *arguments)
+    _compile_bytecode(prefix)
     for script in (site / "bin").rename(prefix / "bin").iterdir():
-        _write_script(script, f"#!/usr/bin/python3\n{script.read_text()}")
+        _write_script(script, f"#!/usr/local/bin/python3\n{script.read_text()}")
+
+
+def _compile_bytecode(prefix: Path) -> None:
+    unused = "/(numpy|pandas)/.*tests/"
+    modules = (prefix / _SITE).parent
+    _run(sys.executable, "-m", "compileall", "-f", "-q", "-x", unused, "-s", prefix, "-p", "/usr/local", modules)
 
 
 def _write_script(path: Path, text: str) -> None:

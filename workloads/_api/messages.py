@@ -65,7 +65,7 @@ class Response:
         """The content as a JSON value, or as text if it is not JSON."""
         try:
             return json.loads(self.content)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return self.content.decode(errors="replace")
 
     def summary(self) -> str:

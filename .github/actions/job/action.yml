@@ -5,6 +5,8 @@ inputs:
 runs:
   using: composite
   steps:
+    - uses: actions/setup-python@v6
+      with: {python-version-file: .python-version}
     - uses: mamba-org/setup-micromamba@v3
       with: {init-shell: none}
     # Ubuntu restricts unprivileged user namespaces, which the tests of runs without root need.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import sys
 import threading
 import time
 from collections.abc import Callable, Collection, Sequence
@@ -28,17 +27,12 @@ if TYPE_CHECKING:
 
 REPOSITORY = "splitbrain-linux"
 
-_SAME_PYTHON = "python:{}.{}-slim-bookworm".format(*sys.version_info)
 _INDEXES = ("PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL")
 
 _PROGRESS = re.compile(r"(Unpacking|Setting up|Collecting|Compiling) [\w.+-]+")
 _PROGRESS_EVERY_S = 5.0
 
 Say = Callable[[str], None]
-
-
-class _NoBase(ClusterError):
-    """The error for a base image that the engine neither has nor can get."""
 
 
 def ensure(client: APIClient, architecture: str, project: Project, packages: Collection[str], say: Say) -> str:
@@ -48,19 +42,12 @@ def ensure(client: APIClient, architecture: str, project: Project, packages: Col
     if project.image:  # the user may rebuild an image under the same name
         key = str(engine.image_id(client, _base(client, project.image, platform)))
         return _on_base(client, wanted, project.image, key, platform, say)
-    # The user's tests expect the host's version of Python. A newer image of it is no reason to compile the core again.
-    if _SAME_PYTHON != base_image.USUAL:
-        try:
-            return _on_base(client, wanted, _SAME_PYTHON, _SAME_PYTHON, platform, say)
-        except _NoBase as problem:  # the next command tries again
-            say(f"using Python 3.11, because {problem}")
-    return _on_base(client, wanted, None, base_image.USUAL, platform, say)
+    # A newer image of the same Python is no reason to compile the core again.
+    return _on_base(client, wanted, base_image.USUAL, base_image.USUAL, platform, say)
 
 
-def _on_base(
-    client: APIClient, wanted: Sequence[stages.Stage], base: str | None, key: str, platform: str, say: Say
-) -> str:
-    """Returns the last stage on `base`, or on the usual base if that is None. `key` stands for it in the tags."""
+def _on_base(client: APIClient, wanted: Sequence[stages.Stage], base: str, key: str, platform: str, say: Say) -> str:
+    """Returns the last stage on `base`. `key` stands for it in the tags."""
     names = [key]
     for stage in wanted:
         names.append(f"{REPOSITORY}:{stage.name}-{stage.recipe.tag(names[-1], platform)}")
@@ -69,7 +56,7 @@ def _on_base(
     with ledger.locked("linux-image"):
         done = max((number for number, name in enumerate(names[1:], 1) if engine.image_id(client, name)), default=0)
         if not done:
-            say(f"looking for the base image {base or base_image.USUAL}")
+            say(f"looking for the base image {base}")
             names[0] = _base(client, base, platform)
         say("building the Linux image; later commands reuse it")
         try:
@@ -82,12 +69,9 @@ def _on_base(
     return names[-1]
 
 
-def _base(client: APIClient, name: str | None, platform: str) -> str:
+def _base(client: APIClient, name: str, platform: str) -> str:
     with ledger.locked("images"), TemporaryDirectory(prefix="splitbrain-base-") as directory:
-        try:
-            return base_image.ensure(client, name, Path(directory), threading.Event(), platform)
-        except ClusterError as problem:
-            raise _NoBase(str(problem)) from problem
+        return base_image.ensure(client, name, Path(directory), threading.Event(), platform)
 
 
 def _build(client: APIClient, stage: stages.Stage, base: str, name: str, platform: str, say: Say) -> None:

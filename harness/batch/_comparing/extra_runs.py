@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
-_Runs = Generator[Plan, RunFigures, None]
+_Runs = Generator[Plan, RunFigures]
 
 
 class _NothingToLearn(Exception):

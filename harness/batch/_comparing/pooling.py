@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import statistics
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TypeVar, cast
+from typing import cast
 
 from splitbrain.harness.batch._comparing import availability, tradeoff
 from splitbrain.harness.batch._comparing.all_runs import AllRuns, ExtraRuns, conditions, is_extra
@@ -39,8 +39,6 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.impact import SIDES
 from splitbrain.harness.judging._isolation import Reading, combined_reading, reading_to_json
 from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
-
-_Value = TypeVar("_Value")
 
 NUMERIC = (
     "availability",
@@ -362,15 +360,15 @@ def _spread(values: Sequence[Json]) -> Json:
     return {"min": min(numbers), "max": max(numbers)} if numbers else None
 
 
-def _by_key(mappings: Iterable[Mapping[str, _Value]]) -> dict[str, list[_Value]]:
-    values: dict[str, list[_Value]] = {}
+def _by_key[Value](mappings: Iterable[Mapping[str, Value]]) -> dict[str, list[Value]]:
+    values: dict[str, list[Value]] = {}
     for mapping in mappings:
         for key, value in mapping.items():
             values.setdefault(key, []).append(value)
     return values
 
 
-def _combined(values: Sequence[_Value | None], combine: Callable[[list[_Value]], _Value]) -> _Value | None:
+def _combined[Value](values: Sequence[Value | None], combine: Callable[[list[Value]], Value]) -> Value | None:
     known = [value for value in values if value is not None]
     return combine(known) if known else None
 

@@ -26,7 +26,7 @@ def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
         for start, end, replacement in sorted(edits, reverse=True):
             text = text[:start] + replacement + text[end:]
         result = yaml.safe_load(text)
-    except (yaml.YAMLError, ValueError):  # such as an expiry that a merge key supplies
+    except yaml.YAMLError, ValueError:  # such as an expiry that a merge key supplies
         return None
     wanted = [entry for entry in [*standing, *added] if entry is not None]
     return text if isinstance(result, dict) and _identities(result.get("accepted")) == _identities(wanted) else None

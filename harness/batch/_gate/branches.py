@@ -54,6 +54,6 @@ class Checkout:
             done = subprocess.run(
                 command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT_S, check=True
             )
-        except (OSError, subprocess.SubprocessError):
+        except OSError, subprocess.SubprocessError:
             return ""
         return done.stdout.decode(errors="replace").strip()

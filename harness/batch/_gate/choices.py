@@ -41,7 +41,7 @@ def restored(choice: SearchChoice, stated: Stated) -> Plan | None:
         renamed = chosen.target.model_copy(update={"name": stated.plan.target.name})
         plan = plan_of(chosen.model_copy(update={"target": renamed}), stated, measures=bool(choice.get("measures")))
         resolve(plan.model_copy(update={"expect": [stated.expect.to_json()]}))
-    except (UsageError, ValueError):
+    except UsageError, ValueError:
         return None
     return plan
 

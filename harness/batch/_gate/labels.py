@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
 from splitbrain.harness.running.planning._targets.target_files import definition
 from splitbrain.harness.running.planning.plan import PluginSpec
-
-_Item = TypeVar("_Item")
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,15 +57,15 @@ class _OfTarget:
         return words
 
 
-def _place(item: _Item, items: list[_Item]) -> int:
+def _place[Item](item: Item, items: list[Item]) -> int:
     """Prefers the item itself to an equal one, because the options `1.1` and `1.10` are equal but have two labels."""
     places = [place for place, other in enumerate(items) if other is item]
     return places[0] if places else items.index(item)
 
 
-def _joined(lists: Iterable[Sequence[_Item]]) -> list[_Item]:
+def _joined[Item](lists: Iterable[Sequence[Item]]) -> list[Item]:
     """Concatenates lists, without the items that an earlier list has."""
-    items: list[_Item] = []
+    items: list[Item] = []
     for more in lists:
         items += [item for item in more if item not in items]
     return items

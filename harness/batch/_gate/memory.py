@@ -85,7 +85,7 @@ class Memory:
         try:
             result = reading.read(FormerMemory, record)
             written = date.fromtimestamp(record.stat().st_mtime)
-        except (OSError, ValueError):  # `serve` reports a damaged result
+        except OSError, ValueError:  # `serve` reports a damaged result
             return
         if "earlier_failures" in result:
             return

@@ -10,9 +10,7 @@ from dataclasses import replace
 from enum import StrEnum
 from functools import cache
 from pathlib import Path
-from typing import Any, Protocol
-
-from typing_extensions import TypeVar
+from typing import Any, Protocol, TypeVar
 
 from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness._explaining.runs import explain, needs_replay, with_finding

@@ -218,7 +218,7 @@ class Attempts:
         self._begun = begun
         self._tags = count()
 
-    def of(self, plans: Iterable[Plan]) -> Generator[Attempt, None, None]:
+    def of(self, plans: Iterable[Plan]) -> Generator[Attempt]:
         """Yields the result of each plan, in the order of the plans. The caller may stop at any result.
 
         The order keeps conclusions independent of the number of cores, and of which runs end sooner. An attempt's

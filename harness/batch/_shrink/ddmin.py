@@ -8,12 +8,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def fewest_of(items: Sequence[T], first: Callable[[Sequence[Sequence[T]]], Sequence[T] | None]) -> list[T]:
+def fewest_of[T](items: Sequence[T], first: Callable[[Sequence[Sequence[T]]], Sequence[T] | None]) -> list[T]:
     """Returns a minimal subset of `items` that causes the failure. It removes ever smaller parts, the earliest first.
 
     `first` returns the first of several subsets that causes the failure, or None; it may test them in parallel. Without
@@ -32,6 +29,6 @@ def fewest_of(items: Sequence[T], first: Callable[[Sequence[Sequence[T]]], Seque
     return kept
 
 
-def fewest(items: Sequence[T], needed: Callable[[Sequence[T]], bool]) -> list[T]:
+def fewest[T](items: Sequence[T], needed: Callable[[Sequence[T]], bool]) -> list[T]:
     """Like `fewest_of`, but tests one subset at a time."""
     return fewest_of(items, lambda subsets: next(filter(needed, subsets), None))

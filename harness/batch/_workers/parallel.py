@@ -46,7 +46,7 @@ class Lost:
 
 
 @renamed_arguments(wanted="tasks")
-def perform(tasks: Iterable[Task], workers: int) -> Generator[Any, None, None]:
+def perform(tasks: Iterable[Task], workers: int) -> Generator[Any]:
     """Starts tasks in order, and yields their results in order of completion. A failed task yields a `Lost`.
 
     Leaves no process or temporary file behind, even if the generator is closed or interrupted. Raises `HarnessError` if
@@ -57,7 +57,7 @@ def perform(tasks: Iterable[Task], workers: int) -> Generator[Any, None, None]:
 
 def performing(
     tasks: Iterable[Task], workers: int, results: Callable[[WorkerPool, Callable[[], bool]], Iterable[Done]]
-) -> Generator[Any, None, None]:
+) -> Generator[Any]:
     """Works like `perform`, with a function in the place of `Pool.results` that may stop tasks."""
     deaths = 0
     with WorkerPool(workers, cleanup_s=CLEANUP_S) as pool:
@@ -97,7 +97,7 @@ def _spreading(
     hear: Callable[[str, Any], None],
     results: Callable[[WorkerPool, Callable[[], bool]], Iterable[Done]] = WorkerPool.results,
     cleanup_s: float = CLEANUP_S,
-) -> Generator[tuple[str, Any], None, None]:
+) -> Generator[tuple[str, Any]]:
     """Yields the name and the result of each task as it ends. Takes a task from `tasks` only when it can start.
 
     `results` is as in `performing`. A task that it stops yields nothing.

@@ -293,7 +293,7 @@ class _Worker:
         """Waits for the worker's next message, which is a progress value or the task's result."""
         try:
             message = self.connection.recv()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self.busy = False
             self.connection.close()
             code = self._reap()
@@ -391,7 +391,7 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
                     raise KeyboardInterrupt
                 _state.is_busy = _state.is_spared = False
             connection.send((answer, cpu_time.total_s()))
-    except (KeyboardInterrupt, OSError):
+    except KeyboardInterrupt, OSError:
         _exit(connection, folder)
 
 

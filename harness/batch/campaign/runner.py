@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Protocol, TypeVar, cast
+from typing import Protocol, cast
 
 from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
@@ -59,7 +59,6 @@ _REPLACEMENTS_MAX = 3
 _ONE_RUN = Cost(wall_s=600, cpu_s=600)
 """The overtime for the one run that an invocation must finish. It only guards against a run that never ends."""
 
-_Seen = TypeVar("_Seen")
 
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
@@ -245,14 +244,14 @@ class Runner:
         """Returns whether a plan is expected to end within the budget, beside the runs in progress."""
         return self.budget.fits(plan)
 
-    def measure(
-        self, plans: Sequence[Plan], observe: Observe[_Seen] | None, intents: Sequence[Intent | None] = ()
-    ) -> list[_Seen | None]:
+    def measure[Seen](
+        self, plans: Sequence[Plan], observe: Observe[Seen] | None, intents: Sequence[Intent | None] = ()
+    ) -> list[Seen | None]:
         """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end.
 
         The run of a plan that has one of `intents` makes experiments, like a run of the search.
         """
-        seen: list[_Seen | None] = [None] * len(plans)
+        seen: list[Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, self._settings):
             intent = intents[done.tag.seed] if intents else None
             self._record(self._run_log.measuring_run_of(done, MEASURING, intent), done)
@@ -264,22 +263,22 @@ class Runner:
         for done in self._each(plans, None, self._settings):
             self._record(self._run_log.measuring_run_of(done, schedule), done)
 
-    def try_out(
-        self, plans: Sequence[Plan], observe: Observe[_Seen], rejected: _Seen | None = None
-    ) -> list[_Seen | None]:
+    def try_out[Seen](
+        self, plans: Sequence[Plan], observe: Observe[Seen], rejected: Seen | None = None
+    ) -> list[Seen | None]:
         """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery.
 
         `rejected` stands for a run that ends with a usage error, as when the client cannot read the replies.
         """
-        seen: list[_Seen | None] = [None] * len(plans)
+        seen: list[Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
             self.unrecorded += 1
             seen[done.tag.seed] = rejected if isinstance(done.failure, UsageError) else _seen_by(observe, done)
         return seen
 
-    def execute(
-        self, plan: Plan, observe: Observe[_Seen], accounted: Callable[[Run], Run] | None = None
-    ) -> _Seen | None:
+    def execute[Seen](
+        self, plan: Plan, observe: Observe[Seen], accounted: Callable[[Run], Run] | None = None
+    ) -> Seen | None:
         """Executes one plan as it is. Returns what `observe` saw, or None if the run did not end.
 
         With `accounted`, which adds its experiments, the run counts like one of `search`. Otherwise, only an error is
@@ -474,6 +473,6 @@ def _after_quiet(plan: Plan, recovery_s: float) -> float:
     return recovery_s + plan.settle if is_outlasted else recovery_s
 
 
-def _seen_by(_observe: Observe[_Seen] | None, done: Done) -> _Seen | None:
+def _seen_by[Seen](_observe: Observe[Seen] | None, done: Done) -> Seen | None:
     """Returns the result of a run's observer, whose type was lost on the way from the worker."""
-    return cast("_Seen | None", effects_of(done).seen)
+    return cast("Seen | None", effects_of(done).seen)

@@ -98,6 +98,6 @@ def debian_package(program: str) -> str | None:
 def _dpkg_query(*arguments: str) -> str | None:
     try:
         done = subprocess.run(["dpkg-query", *arguments], capture_output=True, text=True, check=True, timeout=60)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return None
     return done.stdout

@@ -139,7 +139,7 @@ def _download(bug: PublishedBug, release: Release) -> None:
 
 def _runs(
     bug: PublishedBug, release: Release, seeds: Iterable[int], jobs: int, runs: Path, budget: Budget
-) -> Generator[SeedResult, None, None]:
+) -> Generator[SeedResult]:
     """Executes one run per seed in parallel, and yields the results in order of completion."""
     waiting = deque(seeds)
     budget.release()

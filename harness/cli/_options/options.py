@@ -182,21 +182,21 @@ _PLAN_OPTIONS = (
 )
 
 
-def plan_options(command: Command) -> Command:
+def plan_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the command-line options that describe a test plan to a click command."""
     for option in reversed(_PLAN_OPTIONS):
         command = option(command)
     return command
 
 
-def comparison_options(command: Command) -> Command:
+def comparison_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the options of a plan. Here, `--workload` takes a list."""
     for option in reversed(_PLAN_OPTIONS):
         command = (_workloads_option if option is _workload_option else option)(command)
     return command
 
 
-def host_options(command: Command) -> Command:
+def host_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the options that select the hosts of an ssh cluster."""
     for option in reversed(_HOST_OPTIONS):
         command = option(command)

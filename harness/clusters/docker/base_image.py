@@ -1,8 +1,9 @@
 """The base of every node image: a slim Python image.
 
-The image is normally pulled from a registry. If no registry is reachable, an equivalent image is built from Debian
-packages in about 30 s. The built image holds a minimal system and python3, without manuals or translations. Once either
-image is cached, no registry is contacted, so a run does not hang on a network that drops packets.
+The image is normally pulled from a registry. If no registry is reachable, a similar image is built from Debian
+packages in about 30 s. The built image holds a minimal system and Debian's older Python, without manuals or
+translations. Once either image is cached, no registry is contacted, so a run does not hang on a network that drops
+packets.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 import threading
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,7 +26,8 @@ from splitbrain.harness.images import _platform
 if TYPE_CHECKING:
     from docker import APIClient
 
-USUAL = "python:3.11-slim-bookworm"
+USUAL = "python:{}.{}-slim-bookworm".format(*sys.version_info)
+"""The default base. The user's stores and tests expect the host's version of Python."""
 
 _SUITE = "bookworm"
 _RECIPE = (

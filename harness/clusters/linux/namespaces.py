@@ -1,7 +1,7 @@
 """Linux namespaces, which isolate a process's network, mounts, pids, host name and users.
 
-The functions call the C library, because Python has no `mount` function, and `os.unshare` and `os.setns` require Python
-3.12.
+The functions call the C library, because Python has no `mount` function, and a node may have Python 3.11, which lacks
+`os.unshare` and `os.setns`.
 """
 
 from __future__ import annotations

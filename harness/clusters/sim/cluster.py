@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from types import FrameType
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from splitbrain.harness.clusters._capacity.limits import NO_CPU, SimulatedLimits
 from splitbrain.harness.clusters._capacity.stores import Cpus
@@ -40,8 +40,6 @@ from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.service import CommandService, Deployable, LineService, NodeService
 from splitbrain.harness.contracts.system import Exit
 from splitbrain.harness.judging.messages import MessageObserver
-
-T = TypeVar("T")
 
 _DISK = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt")
 _NETWORK = ("partition", *PACKETS, "connection-delay", "connection-stall")
@@ -222,7 +220,7 @@ class SimCluster(Cluster):
     def now(self) -> int:
         return self._loop.now_ns
 
-    def run(self, main: Callable[[], Awaitable[T]]) -> T:
+    def run[T](self, main: Callable[[], Awaitable[T]]) -> T:
         """Runs `main` on virtual time. Can be called only once.
 
         Ctrl-C cancels `main`, and KeyboardInterrupt is raised after cleanup. Raises `ClusterError` if a node never
@@ -320,7 +318,7 @@ class SimCluster(Cluster):
         loop.run_until_complete(loop.shutdown_asyncgens())
 
 
-async def _await(main: Callable[[], Awaitable[T]]) -> T:
+async def _await[T](main: Callable[[], Awaitable[T]]) -> T:
     return await main()
 
 

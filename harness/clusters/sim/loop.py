@@ -182,13 +182,14 @@ class VirtualLoop(asyncio.AbstractEventLoop):
 
     def create_task(
         self,
-        coro: Generator[Any, None, T] | Coroutine[Any, Any, T],
+        coro: Coroutine[Any, Any, T],
         *,
         name: str | None = None,
         context: contextvars.Context | None = None,
+        eager_start: bool | None = None,
     ) -> asyncio.Task[T]:
         # A default name would include a process-wide task counter, which differs between runs.
-        return asyncio.Task(coro, loop=self, name=name or "task", context=context)
+        return asyncio.Task(coro, loop=self, name=name or "task", context=context, eager_start=bool(eager_start))
 
     get_debug = staticmethod(bool)
     """Always returns False.

@@ -20,7 +20,7 @@ import contextvars
 import ctypes
 from asyncio.events import _set_running_loop
 from collections import deque
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar, Unpack
 
 from splitbrain.harness.clusters.sim._monotonic import MonotonicClock
@@ -107,14 +107,16 @@ class NodeLoop(VirtualLoop):
 
     def create_task(
         self,
-        coro: Generator[Any, None, T] | Coroutine[Any, Any, T],
+        coro: Coroutine[Any, Any, T],
         *,
         name: str | None = None,
         context: contextvars.Context | None = None,
+        eager_start: bool | None = None,
     ) -> asyncio.Task[T]:
-        task = super().create_task(coro, name=name, context=context)
-        if self.ready is not self.root.ready:
-            coro.close()  # the node is dead, and closing an unstarted coroutine runs no code
+        is_dead = self.ready is not self.root.ready
+        task = super().create_task(coro, name=name, context=context, eager_start=eager_start and not is_dead)
+        if is_dead:
+            coro.close()  # closing an unstarted coroutine runs no code
         return task
 
     def pause(self) -> None:

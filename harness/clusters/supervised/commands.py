@@ -43,7 +43,7 @@ class Commands:
         """See `harness.contracts._abilities.calls.MeasuresOutput`."""
         try:
             return self._outputs_by_url[url].lstat().st_size
-        except (KeyError, OSError):
+        except KeyError, OSError:
             return 0
 
     async def execute(self, name: str, command: Command) -> Finished:

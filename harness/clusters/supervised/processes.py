@@ -272,7 +272,7 @@ async def _accepts(address: str, port: int) -> bool:
     try:
         async with asyncio.timeout(ACCEPT_S_MAX):
             (await dial(address, port, priority=PROBE_PRIORITY)).close()
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         return False
     return True
 

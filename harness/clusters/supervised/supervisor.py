@@ -70,7 +70,7 @@ class Supervisor:
         """Returns the supervisor's report on a finished simulation. Raises `ClusterError` if the simulation failed."""
         try:
             report: dict[str, Any] = json.loads((self._home / program.REPORT).read_text(encoding="utf-8"))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             remedy = f"; {storage.REMEDY}" if self._process.returncode == program.CANNOT_JOIN else ""
             raise ClusterError(f"the simulator failed: {self._log_tail()}{remedy}") from None
         return report

@@ -2,6 +2,4 @@
 
 A document is a dictionary, described by a `TypedDict`. mypy checks its writers, `reading` validates it when it is read,
 and the JSON Schemas are generated from the types and their docstrings. `fields` has what the types share.
-
-`TypedDict` comes from `typing_extensions`, which Pydantic requires on Python 3.11.
 """

@@ -5,10 +5,9 @@ A field of the type `Json` holds state of the search. Its own model validates it
 
 from __future__ import annotations
 
-from typing import Annotated, Literal, NotRequired, TypeAlias, TypeVar
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict, TypeVar
 
 from pydantic import BeforeValidator, Field
-from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.campaign import OverloadResult
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject, VerdictName, default

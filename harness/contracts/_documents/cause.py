@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, NotRequired, TypeAlias
-
-from typing_extensions import TypedDict
+from typing import Literal, NotRequired, TypeAlias, TypedDict
 
 Standing: TypeAlias = Literal["confirmed", "suspected", "no-fault", "unknown"]
 

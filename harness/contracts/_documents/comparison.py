@@ -6,9 +6,7 @@ The figures are computed in parts, and each release has added some, so their typ
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Literal, NotRequired, TypeAlias
-
-from typing_extensions import TypedDict
+from typing import Literal, NotRequired, TypeAlias, TypedDict
 
 from splitbrain.harness.contracts._documents.fields import JsonObject, VerdictName
 from splitbrain.harness.contracts._documents.run import IsolationReading, RefusedClientsDocument

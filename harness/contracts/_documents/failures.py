@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal, NotRequired, TypeAlias
-
-from typing_extensions import TypedDict
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 
 from splitbrain.harness.contracts._documents.cause import Cause, FailingShare
 from splitbrain.harness.contracts._documents.fields import JsonObject, between, default, matching

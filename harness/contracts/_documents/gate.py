@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Annotated, Literal, NotRequired, TypeAlias
-
-from typing_extensions import TypedDict
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 
 from splitbrain.harness.contracts._documents.experiments import CrashPoints
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject, VerdictName, between, checked_by

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NotRequired, TypeAlias
-
-from typing_extensions import TypedDict
+from typing import NotRequired, TypeAlias, TypedDict
 
 from splitbrain.harness.contracts._documents.fields import Json
 

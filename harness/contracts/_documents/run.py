@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal, NotRequired, TypeAlias
-
-from typing_extensions import TypedDict
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 
 from splitbrain.harness import __version__
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject, VerdictName, checked_by, default

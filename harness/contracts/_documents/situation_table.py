@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NotRequired
-
-from typing_extensions import TypedDict
+from typing import NotRequired, TypedDict
 
 from splitbrain.harness.contracts._documents.isolation_table import ProvingRun
 from splitbrain.harness.contracts._documents.run import RefusedClientsDocument

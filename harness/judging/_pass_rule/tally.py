@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -44,27 +44,23 @@ class _HasResult(Protocol):
     def is_outage(self) -> bool: ...
 
 
-_Run = TypeVar("_Run")
-_Counted = TypeVar("_Counted", bound=_HasResult)
-
-
 @dataclass(slots=True)
-class Tally(Generic[_Run]):
+class Tally[Run]:
     """The number of runs with each verdict, and the runs that decided nothing. `inconclusive` includes `outages`."""
 
     count: Counter[Verdict] = field(default_factory=Counter)
-    errors: list[_Run] = field(default_factory=list)
-    inconclusive: list[_Run] = field(default_factory=list)
-    outages: list[_Run] = field(default_factory=list)
+    errors: list[Run] = field(default_factory=list)
+    inconclusive: list[Run] = field(default_factory=list)
+    outages: list[Run] = field(default_factory=list)
 
     @staticmethod
-    def of(runs: Iterable[_Counted]) -> Tally[_Counted]:
-        tally: Tally[_Counted] = Tally()
+    def of[Counted: _HasResult](runs: Iterable[Counted]) -> Tally[Counted]:
+        tally: Tally[Counted] = Tally()
         for run in runs:
             tally.add(run, run)
         return tally
 
-    def add(self, run: _Run, result: _HasResult) -> None:
+    def add(self, run: Run, result: _HasResult) -> None:
         """Counts a result. `run` is whatever the caller needs to name the run later."""
         self.count[result.verdict] += 1
         if result.verdict is Verdict.ERROR:

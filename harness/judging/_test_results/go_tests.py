@@ -100,7 +100,7 @@ def read(text: str) -> Results:
     for line in EVENT.findall(text):
         try:
             event = json.loads(line)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             results.flaws.append(f"an event of `go test -json` is cut off: {line:.80}")
             continue
         action, test = str(event.get("Action")), str(event.get("Test") or "")

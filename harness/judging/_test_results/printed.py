@@ -20,7 +20,7 @@ def as_printed(line: str) -> str:
         return line
     try:
         return str(json.loads(line).get("Output", "")).rstrip("\n")
-    except (ValueError, RecursionError):  # a long line is cut off
+    except ValueError, RecursionError:  # a long line is cut off
         return line.partition('"Output":"')[2]
 
 

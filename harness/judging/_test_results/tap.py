@@ -219,7 +219,7 @@ def _message(diagnostics: str) -> str:
     try:
         # This loader builds only strings, lists and mappings, so no tag can make it fail or run code.
         value: Any = yaml.load(diagnostics[:_YAML_CHARS_MAX], yaml.BaseLoader)
-    except (yaml.YAMLError, ValueError, OverflowError, RecursionError):
+    except yaml.YAMLError, ValueError, OverflowError, RecursionError:
         return ""
     for field_name in _MESSAGE_FIELDS:
         if isinstance(value, Mapping):

@@ -62,7 +62,7 @@ def _readable(body: Any) -> Any:
 def _plain(value: Any) -> Any:
     try:
         text = b64decode(value, validate=True).decode("ascii")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return _readable(value)
     return text if text.isprintable() else value
 
@@ -70,7 +70,7 @@ def _plain(value: Any) -> Any:
 def _redis(data: bytes) -> dict[str, Any] | None:
     try:
         value = _item(resp_tokens(data))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if isinstance(value, list) and value and isinstance(value[0], str):
         return {"type": value[0], "args": value[1:]}
@@ -102,5 +102,5 @@ def _lines(data: bytes) -> dict[str, Any] | None:
 def _json(data: bytes) -> Any:
     try:
         return json.loads(data.decode("utf-8", "replace"))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None

@@ -9,12 +9,9 @@ from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from subprocess import CompletedProcess
 from time import monotonic, sleep
-from typing import TypeVar
 
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
 from splitbrain.harness.pytest_plugin._scenario.deadlines import Interruption, cancelled_after
-
-T = TypeVar("T")
 
 _PAUSE_S_MIN = 0.05
 _PAUSE_SHARE = 0.05
@@ -24,7 +21,7 @@ _GRACE_S = 0.25
 """How long a check may go on after the deadline. An interruption could leave a client in the middle of a request."""
 
 
-def block(check: Callable[[], T], timeout_s: float) -> T:
+def block[T](check: Callable[[], T], timeout_s: float) -> T:
     __tracebackhide__ = True
     wait = _Wait(timeout_s)
     with Interruption() as interruption, interruption.after(timeout_s + _GRACE_S):
@@ -39,7 +36,7 @@ def block(check: Callable[[], T], timeout_s: float) -> T:
     raise error
 
 
-async def suspend(check: Callable[[], Awaitable[T] | T], timeout_s: float) -> T:
+async def suspend[T](check: Callable[[], Awaitable[T] | T], timeout_s: float) -> T:
     __tracebackhide__ = True
     import asyncio
 

@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
 from splitbrain.harness.contracts._load.arrivals import STAND_INS
@@ -44,8 +44,6 @@ AFTER_NS = 2_000_000_000
 LOGS = "logs"
 
 _ROWS_AT_ONCE = 4096
-
-Recorder = TypeVar("Recorder", bound=MessageRecorder)
 
 
 class _Reached(Exception):
@@ -95,7 +93,7 @@ class _Until:
             self._progress.event(op)
 
 
-class Listener(_Until, Generic[Recorder]):
+class Listener[Recorder: MessageRecorder](_Until):
     """Replays a run whose nodes are Python objects, and passes its messages to `tap` until `end_ns`."""
 
     def __init__(

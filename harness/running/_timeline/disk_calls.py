@@ -88,7 +88,7 @@ def read(run: RunFolder) -> DiskCalls:
         with (run.path / FILE).open("rb") as lines:
             header = reading.parse(DiskCallsHeader, lines.readline(), FILE)
             calls = [_call(reading.parse(DiskCallLine, line, FILE)) for line in lines]
-    except (OSError, UsageError, ValueError):
+    except OSError, UsageError, ValueError:
         return DiskCalls()
     return DiskCalls(calls, header["start_ns"], header["end_ns"], header["values"])
 

@@ -6,20 +6,17 @@ import math
 from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
-
-_Item = TypeVar("_Item")
 
 
 @dataclass(slots=True)
-class _Slot(Generic[_Item]):
+class _Slot[Item]:
     number: int
-    item: _Item
+    item: Item
     size: int
     is_reserved: bool = False
 
 
-class Retention(Generic[_Item]):
+class Retention[Item]:
     """A buffer that drops its oldest items when it is full, except for those just before each of `moments_ns`.
 
     The moments share half of the buffer equally. Each keeps at least one item.
@@ -29,8 +26,8 @@ class Retention(Generic[_Item]):
         self._moments_ns = deque(sorted(set(moments_ns)))
         self._items_max, self._bytes_max = items_max, bytes_max
         self._share = 1 / (2 * max(len(self._moments_ns), 1))
-        self._reserved: list[_Slot[_Item]] = []
-        self._recent: deque[_Slot[_Item]] = deque()
+        self._reserved: list[_Slot[Item]] = []
+        self._recent: deque[_Slot[Item]] = deque()
         self._count = 0
         self._bytes = 0
 
@@ -38,7 +35,7 @@ class Retention(Generic[_Item]):
     def omitted(self) -> int:
         return self._count - len(self._reserved) - len(self._recent)
 
-    def add(self, time_ns: int, item: _Item, size: int = 0) -> None:
+    def add(self, time_ns: int, item: Item, size: int = 0) -> None:
         """Adds an item. Times must not decrease."""
         while self._moments_ns and self._moments_ns[0] < time_ns:
             self._moments_ns.popleft()
@@ -53,9 +50,9 @@ class Retention(Generic[_Item]):
             else:
                 self._bytes -= oldest.size
 
-    def stretches(self) -> list[list[_Item]]:
+    def stretches(self) -> list[list[Item]]:
         """Returns the items that were kept, in order, as lists within which nothing is missing."""
-        stretches: list[list[_Item]] = []
+        stretches: list[list[Item]] = []
         expected = -1
         for slot in (*self._reserved, *self._recent):
             if slot.number != expected:

@@ -104,7 +104,7 @@ class Monitor:
     def _read_report(self) -> None:
         try:
             report = json.loads((self._home / _REPORT).read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return
         before, self._report = self._report, report
         self.monotonic_ns, self.virtual_ns = report["monotonic_ns"], report["virtual_ns"]

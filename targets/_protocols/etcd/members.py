@@ -48,7 +48,7 @@ async def ask(
     try:
         async with asyncio.timeout(seconds):
             return await demand(servers, node, path, body)
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
 
 
@@ -92,7 +92,7 @@ async def _ask_for_status(servers: Members, node: str) -> dict[str, Any] | None:
                 if refusal.code != PERMISSION_DENIED and "permission denied" not in refusal.text:
                     raise
                 return await _status_from_metrics(gateway, servers.readable_key)
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
     finally:
         gateway.drop()

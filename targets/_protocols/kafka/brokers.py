@@ -40,7 +40,7 @@ async def _notice_login(servers: Access, node: str, port: int | None) -> str:
         async with asyncio.timeout(ASK_S_MAX):
             with closing(await Broker.connected(servers.dialer(node, port))) as broker:
                 offered = await broker.login_mechanisms()
-    except (Unanswered, TimeoutError):
+    except Unanswered, TimeoutError:
         return ""
     if not offered:
         return ""
@@ -86,7 +86,7 @@ async def leaders(servers: Access) -> Sequence[str]:
     async def named(node: str) -> str | None:
         try:
             leader, _ = await asyncio.wait_for(leader_known_to(servers, node), ASK_S_MAX)
-        except (Unanswered, TimeoutError):
+        except Unanswered, TimeoutError:
             return None
         return leader
 
@@ -103,7 +103,7 @@ async def _node_serving_as(servers: Access, leader: int) -> str | None:
                 with closing(await connected(servers, node)) as broker:
                     await broker.has_records()  # only a leader answers
                     return node if (await broker.partition()).leader == leader else None
-        except (Unanswered, TimeoutError):
+        except Unanswered, TimeoutError:
             return None
 
     tasks = [asyncio.create_task(if_serving(node)) for node in servers.nodes]

@@ -39,7 +39,7 @@ async def ask(line: Connection, command: Mapping[str, Any], database: str, secon
     try:
         async with asyncio.timeout(seconds):
             return await line.call(command, database)
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
     finally:
         line.drop()

@@ -74,7 +74,7 @@ def _encrypted(message: bytes, pem: bytes) -> bytes:
         key = serialization.load_pem_public_key(pem)
         if isinstance(key, rsa.RSAPublicKey):
             return key.encrypt(message, padding.OAEP(padding.MGF1(hashes.SHA1()), hashes.SHA1(), None))
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         pass
     raise CannotLogIn("the server needs the password itself, but has neither TLS nor an RSA key that can encrypt it")
 

@@ -60,7 +60,7 @@ async def stream_group(line: Connection, *, create: int = 0) -> dict[str, Any] |
             if create:
                 await stream.create(create)
             return group_in(await stream.info(), line)
-    except (TimeoutError, Unanswered):
+    except TimeoutError, Unanswered:
         return None
     finally:
         line.drop()

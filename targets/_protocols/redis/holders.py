@@ -64,7 +64,7 @@ async def _examined(access: Access, command: RoleCommand, endpoint: Endpoint) ->
             primary = await _primary_of(access, command, endpoint)
     except LoginRefused as refusal:
         return f'it refuses the login: "{refusal}"'
-    except (Unanswered, TimeoutError):
+    except Unanswered, TimeoutError:
         return None
     return _Server(role.kind, await _identity(access, endpoint), await _identity(access, primary))
 

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing, suppress
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from splitbrain.targets._protocols.redis.access import Access, Endpoint
 from splitbrain.targets._protocols.redis.errors import STALE
@@ -25,9 +25,6 @@ _SENTINELS_S_MAX = 1.0
 
 _CHAIN_MAX = 4
 """The most servers on the way to a primary: a sentinel or a replica, replicas of replicas, and the primary itself."""
-
-Address = TypeVar("Address", bound=Endpoint | str)
-Answer = TypeVar("Answer")
 
 
 class Channel(Protocol):
@@ -89,7 +86,7 @@ class Fixed:
             line.close()
 
 
-class Following(Generic[Address]):
+class Following[Address: Endpoint | str]:
     """The route to a primary that moves.
 
     Like an application, it calls `find` again every second, and after any error that suggests a new primary. `connect`
@@ -196,7 +193,7 @@ async def _open_primary(access: Access, command: RoleCommand, endpoint: Endpoint
     return line
 
 
-async def first_answer(endpoints: Sequence[Endpoint], ask: Callable[[Endpoint], Awaitable[Answer]]) -> Answer:
+async def first_answer[Answer](endpoints: Sequence[Endpoint], ask: Callable[[Endpoint], Awaitable[Answer]]) -> Answer:
     """Asks one endpoint after another, without waiting long for any. Raises the first one's error if all fail."""
     tasks: list[asyncio.Future[Answer]] = []
     unasked = list(endpoints)

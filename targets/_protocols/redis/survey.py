@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar, get_args
+from typing import get_args
 
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.targets._protocols.logins import LoginRefused
@@ -35,10 +35,8 @@ _SHARE_OF_READY_TIMEOUT = 0.75
 _ROLE_S_MAX = 1.0
 """The wait for a node's role during faults."""
 
-Answer = TypeVar("Answer")
 
-
-async def patiently(access: Access, node: str, attempt: Callable[[], Awaitable[Answer]]) -> Answer:
+async def patiently[Answer](access: Access, node: str, attempt: Callable[[], Awaitable[Answer]]) -> Answer:
     """Repeats an attempt while the servers may still be starting. Raises `UsageError` or `NodeError`."""
     limit_s = access.servers.system.ready_timeout_s * _SHARE_OF_READY_TIMEOUT
     clock = asyncio.get_running_loop().time
@@ -178,7 +176,7 @@ async def _role_command(access: Access, bound: Sequence[Endpoint]) -> RoleComman
                 await primary_behind(access, command, bound[0])
         except Refusal:
             continue
-        except (Unanswered, TimeoutError):  # the trials wait for the primary, and report its absence
+        except Unanswered, TimeoutError:  # the trials wait for the primary, and report its absence
             pass
         return command
     return None

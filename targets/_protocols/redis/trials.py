@@ -190,7 +190,7 @@ async def _require_shared_keys(access: Access, deployment: Deployment) -> None:
             try:
                 async with asyncio.timeout(_SHARING_S_MAX):
                     await patiently(access, node, partial(has_key, node))
-            except (TimeoutError, NodeError):
+            except TimeoutError, NodeError:
                 raise UsageError(
                     f"redis: {first} and {node} are both primaries, and a key written to one does not reach the other; "
                     "set `clients` to the nodes of one database"

@@ -12,7 +12,7 @@ from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.targets._protocols.sql.accepted import Entry
 from splitbrain.targets._protocols.sql.flavor import Flavor
 from splitbrain.targets._protocols.sql.session import Answer, CannotLogIn, Login, NoTls, Session
-from splitbrain.targets._protocols.sql.waiting import Obstacle, Result, patiently
+from splitbrain.targets._protocols.sql.waiting import Obstacle, patiently
 from splitbrain.targets._protocols.tls import Untrusted
 from splitbrain.targets.readiness import TRY_S_MAX
 from splitbrain.targets.request_errors import Broken, NotSent, Refusal, Unanswered
@@ -109,7 +109,7 @@ class Access:
         if problems:
             raise NotSent(str(problems[0])) from problems[0].__cause__
 
-    async def patiently(self, attempt: Callable[[], Awaitable[Result]]) -> Result:
+    async def patiently[Result](self, attempt: Callable[[], Awaitable[Result]]) -> Result:
         """Repeats `attempt` until the system's `ready_timeout`; see `waiting.patiently`."""
         return await patiently(self.flavor.name, self.servers.system.ready_timeout_s, attempt)
 

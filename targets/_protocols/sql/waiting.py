@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.targets._protocols.tls import Untrusted
 from splitbrain.targets.request_errors import NotSent, Unanswered
-
-Result = TypeVar("Result")
 
 GRACE_S = 10.0
 """How long an `Obstacle` must last. A script may create the user after the server has opened its port."""
@@ -30,7 +27,7 @@ def now_s() -> float:
     return asyncio.get_running_loop().time()
 
 
-async def patiently(protocol: str, limit_s: float, attempt: Callable[[], Awaitable[Result]]) -> Result:
+async def patiently[Result](protocol: str, limit_s: float, attempt: Callable[[], Awaitable[Result]]) -> Result:
     """Repeats `attempt` while it raises `Unanswered`, and returns its result.
 
     Raises `UsageError` if an `Obstacle` lasts, and `NodeError` at the time limit.

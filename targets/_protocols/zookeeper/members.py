@@ -32,7 +32,7 @@ async def status(servers: Access, node: str) -> Status | None:
     fields = dict(line.split(": ", 1) for line in report.splitlines() if ": " in line)
     try:
         return Status(fields["Mode"], int(fields["Zxid"], 16) >> 32)
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None
 
 

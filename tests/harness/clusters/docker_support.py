@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import cache
 from math import inf
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from controller_process import ControllerProcess
 from waiting import eventually
@@ -19,8 +19,6 @@ from splitbrain.harness.clusters.docker import DockerCluster, base_image, engine
 from splitbrain.harness.clusters.linux import ledger, nft
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import NodeService
-
-T = TypeVar("T")
 
 NODES = ("n1", "n2", "n3")
 
@@ -38,7 +36,7 @@ def cluster(nodes: Sequence[str] = NODES, **options: Any) -> DockerCluster:
     return DockerCluster(nodes, streams=Streams(7), run_id="test", **options)
 
 
-def on_cluster(main: Callable[[DockerCluster], Awaitable[T]], target: Target | None = None) -> T:
+def on_cluster[T](main: Callable[[DockerCluster], Awaitable[T]], target: Target | None = None) -> T:
     """Runs a test on a cluster whose nodes have all heard one another, and takes it down."""
     made = cluster()
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from docker_support import Target, heard_all
 
 from splitbrain.harness.clusters.process import ProcessCluster
 from splitbrain.harness.contracts.randomness import Streams
-
-T = TypeVar("T")
 
 NODES = ("n1", "n2", "n3")
 
@@ -20,7 +18,7 @@ def cluster(nodes: Sequence[str] = NODES) -> ProcessCluster:
     return ProcessCluster(nodes, streams=Streams(7), run_id="test")
 
 
-def on_cluster(main: Callable[[ProcessCluster], Awaitable[T]], target: Any = None) -> T:
+def on_cluster[T](main: Callable[[ProcessCluster], Awaitable[T]], target: Any = None) -> T:
     """Runs a test on a cluster, and takes it down. Where no other target is named, all nodes have heard one another."""
     made = cluster()
 

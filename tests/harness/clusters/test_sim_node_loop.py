@@ -252,6 +252,23 @@ def test_dying_code_reaches_nothing_and_leaves_no_noise(bench: Bench, name: str)
     assert bench.logged == []
 
 
+def test_an_eager_task_starts_at_once_unless_its_node_is_dead(bench: Bench) -> None:
+    async def do(word: str) -> None:
+        bench.do(word)
+
+    def start() -> None:
+        asyncio.create_task(do("eager"), eager_start=True)  # noqa: RUF006
+        bench.do("created")
+
+    async def story() -> None:
+        bench.node.call_soon(start)
+        await asyncio.sleep(1)
+        bench.node.kill()
+        bench.node.create_task(do("dead"), eager_start=True)
+
+    assert bench.run(story) == ["0 eager", "0 created"]
+
+
 def test_a_killed_loop_takes_no_new_work(bench: Bench) -> None:
     async def story() -> None:
         bench.node.kill()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 import ssh_rig
@@ -18,8 +18,6 @@ from splitbrain.harness.contracts.errors import ClusterError, UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import CommandService, Daemon
-
-T = TypeVar("T")
 
 NODES = ("n1", "n2", "n3")
 EVERYTHING = frozenset({"partition", "kill", "pause", "clock", "memory", "cpu", "power-loss", "disk-full"})
@@ -37,7 +35,7 @@ def cluster(rig: Rig, user: str = "root", **more: Any) -> SshCluster:
     return SshCluster(NODES, streams=Streams(7), run_id="test", **rig.options(user, **more))
 
 
-def on_cluster(
+def on_cluster[T](
     made: SshCluster,
     main: Callable[[SshCluster], Awaitable[T]],
     target: Any = None,

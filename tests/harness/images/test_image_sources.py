@@ -12,6 +12,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator, Sequence
+from compression import zstd
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -62,9 +63,9 @@ def unpacked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Returns a list that collects the digest of each layer that is unpacked."""
     apply, found = archives.Archive.apply, list[str]()
 
-    def recording(archive: archives.Archive, tree: Tree, places: Sequence[int], temporary: Path) -> None:
+    def recording(archive: archives.Archive, tree: Tree, places: Sequence[int]) -> None:
         found.extend(archive.digests[place] for place in places)
-        apply(archive, tree, places, temporary)
+        apply(archive, tree, places)
 
     monkeypatch.setattr(archives.Archive, "apply", recording)
     return found
@@ -87,11 +88,17 @@ def test_every_form_of_an_image_has_the_same_id_and_files(tmp_path: Path, kind: 
     assert contents(ID) == {"b": "2", "c": "3"}
 
 
-@needs("zstd")
 def test_layers_may_be_compressed_with_zstd(tmp_path: Path) -> None:
-    stored = [subprocess.run(["zstd", "-c"], input=one, capture_output=True, check=True).stdout for one in LAYERS]
+    stored = [zstd.compress(one) for one in LAYERS]
     file = write_tar(tmp_path / "a.tar", oci_files({"v1": (CONFIG, stored)}))
     assert contents(sources.fetch(f"oci-archive:{file}")) == {"b": "2", "c": "3"}
+
+
+def test_a_damaged_zstd_layer_is_refused(tmp_path: Path) -> None:
+    stored = [zstd.compress(one)[:4] + b"\xff" * 64 for one in LAYERS]
+    file = write_tar(tmp_path / "a.tar", oci_files({"v1": (CONFIG, stored)}))
+    with pytest.raises(UsageError, match=r"a\.tar.*[Zz]standard"):
+        contents(sources.fetch(f"oci-archive:{file}"))
 
 
 def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
@@ -345,7 +352,7 @@ def push(folder: Path, files: dict[str, bytes], name: str, *options: str) -> Non
     )
 
 
-@needs("docker-registry", "skopeo", "zstd")
+@needs("docker-registry", "skopeo")
 @pytest.mark.docker
 def test_zstd_layers_are_downloaded_without_an_engine_and_loaded_into_any(
     tmp_path: Path, pushed: tuple[str, str, subprocess.Popen[bytes]]
@@ -355,7 +362,7 @@ def test_zstd_layers_are_downloaded_without_an_engine_and_loaded_into_any(
     config = configuration(layers)
     push(tmp_path, oci_files({"x": (config, layers)}), name, "--dest-compress-format=zstd")
     with pytest.MonkeyPatch.context() as patch:
-        only_programs(patch, tmp_path / "bin", "skopeo", "zstd")
+        only_programs(patch, tmp_path / "bin", "skopeo")
         image = sources.fetch(name)
     assert (image, contents(image)) == (images.digest(config), {"unique": text})
     subprocess.run(["docker", "rmi", sources.for_engine(image, name)], capture_output=True, check=True)

@@ -129,7 +129,7 @@ def predicate_cycles(transactions, orders) -> set[frozenset[int]]:
     return {
         frozenset(cycle)
         for cycle in cycles
-        if misses_insert(cycle[-1], cycle[0]) and all(map(precedes, cycle, cycle[1:]))
+        if misses_insert(cycle[-1], cycle[0]) and all(map(precedes, cycle, cycle[1:], strict=False))
     }
 
 

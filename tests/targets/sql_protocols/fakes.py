@@ -8,7 +8,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts._wire_protocol import Servers
@@ -18,14 +18,18 @@ from splitbrain.targets._protocols.sql.plugin import SqlProtocol
 from splitbrain.targets._protocols.sql.session import Answer, Login
 from splitbrain.targets.request_errors import Refusal
 
-Result = TypeVar("Result")
-
 Script = Mapping[str, Answer | Exception | str | Callable[[], Any]]
 """Maps a pattern of statements to their result, their error, another statement, or a function that returns one."""
 
 
+class _ClosedWhenUnused(sqlite3.Connection):
+    def __del__(self) -> None:
+        self.close()
+
+
 def store() -> sqlite3.Connection:
-    data = sqlite3.connect(":memory:", isolation_level=None)
+    # The garbage collector may close it in any thread.
+    data = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False, factory=_ClosedWhenUnused)
     data.create_function("CONCAT", 2, lambda left, right: left + right)
     return data
 
@@ -107,7 +111,7 @@ class FakeSession:
             return "BEGIN"
         is_idle_end = statement in ("COMMIT", "ROLLBACK") and not self._server.data.in_transaction
         if is_idle_end or statement.startswith("SET"):
-            return ""
+            return "PRAGMA no_effect"  # an empty statement repeats the last error with some builds of SQLite
         return {
             "SELECT version()": "SELECT 'PostgreSQL 17.2 on x86_64'",
             **{f"SHOW {name}": "SELECT 'on'" for name in ("fsync", "full_page_writes", "synchronous_commit")},
@@ -155,7 +159,7 @@ async def _open(dial: Callable[[], Awaitable[Any]], login: Login) -> FakeSession
     return FakeSession(server)
 
 
-def virtually(work: Awaitable[Result]) -> Result:
+def virtually[Result](work: Awaitable[Result]) -> Result:
     with closing(SimLoop()) as loop:
         return loop.run_until_complete(work)
 

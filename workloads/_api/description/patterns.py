@@ -36,7 +36,7 @@ def matching(pattern: str, shortest: int = 0, longest: int = LENGTH_MAX) -> str 
             writer = _Writer(parsed, is_unique, max(missing, 0))
             if shortest <= writer.length <= longest:
                 return writer.text
-    except (re.error, OverflowError, RecursionError, _TooLong):
+    except re.error, OverflowError, RecursionError, _TooLong:
         pass
     return None
 
@@ -45,7 +45,7 @@ def allows(pattern: str, text: str) -> bool:
     """Returns whether `pattern` matches somewhere in `text`. A pattern that cannot be read allows everything."""
     try:
         return bool(_Matcher(text).ends(_parsed(pattern), set(range(len(text) + 1))))
-    except (re.error, OverflowError, RecursionError, _TooLong):
+    except re.error, OverflowError, RecursionError, _TooLong:
         return True
 
 

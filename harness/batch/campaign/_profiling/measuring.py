@@ -66,7 +66,7 @@ class Batch(NamedTuple):
     known: Profile = Profile()
 
 
-_Runs = Generator[Batch, Sequence[Readings | None], None]
+_Runs = Generator[Batch, Sequence[Readings | None]]
 
 _Planned = tuple[Step | None, FirstPlan]
 """A plan, and the step that stays pending if its run does not end. Light loads are not made up for."""

@@ -76,7 +76,7 @@ class Observations:
         try:
             entry = reading.validate(ObservationsEntry, raw, "seen")
             faults = tuple((fault_id(id), at_ms, lasts_ms) for id, at_ms, lasts_ms in entry["faults"])
-        except (UsageError, ValueError):
+        except UsageError, ValueError:
             return None
         observations = cls(tuple(entry["features"]), tuple(entry["moments"]), faults)
         if "varied" not in entry:

@@ -1,4 +1,4 @@
-"""System calls that Python 3.11 does not provide. Each function raises OSError."""
+"""System calls that Python does not provide. Each function raises OSError."""
 
 from __future__ import annotations
 

@@ -156,7 +156,7 @@ class Session:
         serialize = self._config.hook.pytest_report_to_serializable
         try:
             return serialize(config=self._config, report=report)
-        except (TypeError, AttributeError):  # a plugin's own description of a failure, such as that of pytest-check 2
+        except TypeError, AttributeError:  # a plugin's own description of a failure, such as that of pytest-check 2
             report.longrepr = report.longreprtext
             return serialize(config=self._config, report=report)
 

@@ -74,7 +74,7 @@ class Services:
             async with asyncio.timeout(self._system.ready_timeout_s):
                 for node in nodes:
                     await self._await_ready(node)
-        except (TimeoutError, NodeError):
+        except TimeoutError, NodeError:
             return False
         return True
 

@@ -10,12 +10,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
 
 
-class Deadlines(Generic[K]):
+class Deadlines[K: Hashable]:
     """A set of deadlines, each identified by a key.
 
     `start(key, time)` sets a deadline. If `stop(key)` is not called within `timeout_ns`, the callback `expire(key)` is

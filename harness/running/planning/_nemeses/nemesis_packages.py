@@ -97,6 +97,6 @@ def _applies(nemesis: Any, target: Target, plan: Plan) -> bool:
             nemesis.meet(target)
         if isinstance(nemesis, ChecksNodes):
             nemesis.check_nodes(plan.node_names)
-    except (Unsupported, TooFewNodes):
+    except Unsupported, TooFewNodes:
         return False
     return True

@@ -56,7 +56,7 @@ class _Loader(yaml.SafeLoader):
         text = self.construct_scalar(node)
         try:
             return Scalar(text, yaml.SafeLoader.yaml_constructors[node.tag](self, node))
-        except (ValueError, LookupError, AttributeError):  # such as `=`, or the date 2024-13-01
+        except ValueError, LookupError, AttributeError:  # such as `=`, or the date 2024-13-01
             return text
 
 

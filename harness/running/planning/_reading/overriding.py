@@ -125,7 +125,7 @@ def plugins_in(raw: object) -> Iterator[_Plugin]:
 def _target(raw: object) -> _Plugin | None:
     try:
         return spellings.target_and_options(_plain(raw))
-    except (ValueError, UsageError):  # reported when the target is expanded
+    except ValueError, UsageError:  # reported when the target is expanded
         return None
 
 

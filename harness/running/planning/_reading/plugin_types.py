@@ -23,7 +23,7 @@ def _options(kind: str, name: str) -> Record:
         if kind == "targets" and target_files.is_file(name):
             return Record(target_files.field_types())
         return record_of(options_of(plugins.load(kind, plugins.spelled(kind, name.partition("@")[0]))))
-    except (SplitbrainError, TypeError, ValueError):  # reported when the plugin is created
+    except SplitbrainError, TypeError, ValueError:  # reported when the plugin is created
         return Record({})
 
 

@@ -133,7 +133,7 @@ def _option_types(name: str) -> dict[str, Any]:
         return {"name": str} | {field: info.rebuild_annotation() for field, info in fields.items()}
     try:
         return {option.name: option.annotation for option in options_of(plugins.load("targets", name.split("@")[0]))}
-    except (SplitbrainError, TypeError, ValueError):  # reported when the target is created
+    except SplitbrainError, TypeError, ValueError:  # reported when the target is created
         return {}
 
 

@@ -57,7 +57,7 @@ def _with_interval_in_seconds(part: PluginSpec) -> PluginSpec:
     """Converts the option `interval` to seconds. An invalid value is left for the nemesis to reject."""
     try:
         return part.model_copy(update={"options": {**part.options, "interval": duration_s(part.options["interval"])}})
-    except (KeyError, UsageError):
+    except KeyError, UsageError:
         return part
 
 

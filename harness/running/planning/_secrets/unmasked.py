@@ -10,7 +10,6 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TypeVar
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.checker import Anomaly, Result
@@ -19,8 +18,6 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning._secrets.masks import Masks, blocks, regular_files, rewrite
-
-_Verdict = TypeVar("_Verdict", ClaimVerdict, Result)
 
 
 def history(stored: History, masks: Masks) -> History:
@@ -77,7 +74,7 @@ def _in_logs(stored: Path, masks: Masks) -> bool:
     return bool(masks) and any(masks.has_masks(block) for file in regular_files(stored) for block in blocks(file))
 
 
-def masked_again(verdict: _Verdict, masks: Masks) -> _Verdict:
+def masked_again[Verdict: (ClaimVerdict, Result)](verdict: Verdict, masks: Masks) -> Verdict:
     """Masks the secrets in a claim's verdict or a checker's result, which was reached on the original text."""
 
     def anomaly(one: Anomaly) -> Anomaly:

@@ -33,5 +33,5 @@ def plan_defaults(target: Any) -> dict[str, Any]:
 def _needed_nodes(target: Any) -> int | None:
     try:
         return OfTarget(make_target(PluginSpec.of(target))).nodes_needed
-    except (UsageError, ValueError):  # reported when the plan is validated or resolved
+    except UsageError, ValueError:  # reported when the plan is validated or resolved
         return None

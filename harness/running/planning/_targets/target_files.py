@@ -267,7 +267,7 @@ def _with_numerals(dumped: Any, given: Any) -> Any:
     if isinstance(dumped, dict) and isinstance(given, Mapping):
         return {name: _with_numerals(inner, given.get(name)) for name, inner in dumped.items()}
     if isinstance(dumped, list) and isinstance(given, list) and len(dumped) == len(given):
-        return list(map(_with_numerals, dumped, given))
+        return list(map(_with_numerals, dumped, given, strict=True))
     return given if isinstance(given, Numeral) and not isinstance(dumped, str) else dumped
 
 

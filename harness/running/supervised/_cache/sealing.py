@@ -47,7 +47,7 @@ class Seal:
             try:
                 length, nonce = _HEADER.unpack(file.read(_HEADER.size))
                 compressed = self._cipher.decrypt(nonce, file.read(min(length, _PART_BYTES_MAX)), b"%d" % number)
-            except (struct.error, InvalidTag):
+            except struct.error, InvalidTag:
                 raise ValueError("the entry is damaged, or an input has changed") from None
             if not (part := zlib.decompress(compressed)):
                 return

@@ -98,7 +98,7 @@ def _try_lock(locks: IO[bytes], name: str) -> bool:
     """Locks the byte that stands for an entry. A lock file for each entry could never be removed safely."""
     try:
         fcntl.lockf(locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, int(name[:7], 16))
-    except (BlockingIOError, PermissionError):
+    except BlockingIOError, PermissionError:
         return False
     return True
 

@@ -224,7 +224,7 @@ def _program_counters(pid: int) -> Iterator[int]:
     for thread in processes.threads(pid):
         try:
             text = Path(f"/proc/{pid}/task/{thread.pid}/syscall").read_text(encoding="ascii")
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             continue
         except PermissionError as refused:
             raise CannotPatch(f"no ptrace access to process {pid}") from refused

@@ -1,6 +1,13 @@
 """The functions, classes and constants of earlier releases that have another name or module now."""
 
 RENAMED: dict[str, dict[str, str]] = {
+    "harness.batch._shrink.ddmin": {"T": "_compat.type_variables:T"},
+    "harness.clusters.sim.cluster": {"T": "_compat.type_variables:T"},
+    "harness.judging.judge": {"J": "_compat.type_variables:J"},
+    "harness.pytest_plugin.fixtures": {"T": "_compat.type_variables:T"},
+    "harness.running._replay.replayers": {"Recorder": "_compat.type_variables:Recorder"},
+    "harness.running.execution.interpreter.deadlines": {"K": "_compat.type_variables:K"},
+    "targets.membership": {"T": "_compat.type_variables:T"},
     "harness.judging._models.stored_tests": {"MaelstromSet": "_compat.checkers:MaelstromSet"},
     "harness.clusters.supervised.commands": {
         "POLL_S_MIN": "_compat.constants:COMMAND_POLL_S_MIN",

@@ -100,7 +100,7 @@ class StreamClient:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         try:
             return op.ok(await self._perform(function, op))
-        except (Indeterminate, asyncio.CancelledError):
+        except Indeterminate, asyncio.CancelledError:
             await self.close()  # the harness closes this client only after the next one has begun
             raise
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from splitbrain.targets._protocols.access import Access
 from splitbrain.targets._protocols.kafka.brokers import connected
@@ -11,8 +11,6 @@ from splitbrain.targets._protocols.kafka.protocol import Broker
 from splitbrain.targets._protocols.kafka.streaming import messages
 from splitbrain.targets._protocols.kafka.streaming.messages import API_VERSIONS, Api
 from splitbrain.targets.request_errors import Malformed, NotSent, Refusal, plain
-
-T = TypeVar("T")
 
 TRANSACTION_VERSION = "transaction.version"
 
@@ -73,7 +71,7 @@ def check(code: Any, text: str | None = None) -> None:
         raise Refusal(code.name.upper(), plain(text or code.name.upper()))
 
 
-def only(entries: Iterable[T]) -> T:
+def only[T](entries: Iterable[T]) -> T:
     """Returns the entry for the one topic or partition of a request. Raises `Malformed`."""
     match list(entries):
         case [entry]:

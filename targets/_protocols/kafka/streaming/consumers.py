@@ -97,7 +97,7 @@ class Member:
                 try:
                     async with asyncio.timeout(_SESSION_TIMEOUT.total_seconds()):
                         await self._keep_assignment(routes)
-                except (Unanswered, TimeoutError):
+                except Unanswered, TimeoutError:
                     routes.forget()
                 await asyncio.sleep(_HEARTBEAT_S)
 

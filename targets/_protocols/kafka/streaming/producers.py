@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from splitbrain.targets._protocols.kafka.protocol import TOPIC, WAIT_MS_MAX
 from splitbrain.targets._protocols.kafka.streaming import messages
@@ -21,8 +21,6 @@ from splitbrain.targets._protocols.kafka.streaming.consumers import GROUP, Assig
 from splitbrain.targets._protocols.kafka.streaming.messages import Api
 from splitbrain.targets._protocols.kafka.streaming.routes import Coordinated, Routes
 from splitbrain.targets.request_errors import Refusal
-
-T = TypeVar("T")
 
 _TRANSACTION_TIMEOUT = timedelta(seconds=5)
 """Longer than an operation may take by default, and short because an abandoned transaction blocks all consumers."""
@@ -190,7 +188,7 @@ async def _produce(leader: Connection, api: Api, name: str | None, partition: in
     return int(result.base_offset)
 
 
-async def _when_idle(ask: Callable[[], Awaitable[T]]) -> T:
+async def _when_idle[T](ask: Callable[[], Awaitable[T]]) -> T:
     """Asks until the coordinator has finished the previous transaction. Such requests carry no record or decision."""
     for pause_s in _BUSY_PAUSES_S:
         try:

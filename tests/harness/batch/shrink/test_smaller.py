@@ -36,7 +36,11 @@ class Needing:
         self.tried.append(plan)
         came = [id for id in ALL if id.rpartition("-")[0] in plan.families and (not plan.faults or id in plan.faults)]
         has = (plan.time, plan.nodes, plan.concurrency, plan.workload.options["keys"])
-        return came if self.faults <= set(came) and all(map(float.__ge__, map(float, has), self.least)) else None
+        return (
+            came
+            if self.faults <= set(came) and all(map(float.__ge__, map(float, has), self.least, strict=False))
+            else None
+        )
 
 
 def limits(tries: int = 500) -> Limits:

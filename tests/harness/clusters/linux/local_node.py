@@ -82,7 +82,7 @@ class LocalNode:
         try:
             with socket.create_connection((self.address, self.port), timeout=60) as connection:
                 wall, monotonic = connection.makefile().readline().split()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         return int(wall), int(monotonic)
 
