@@ -61,7 +61,7 @@ def own_call(name: str, *arguments: int | bytes | None) -> int:
 def borrowed(pid: int, fd: int) -> Iterator[int]:
     """Yields a copy of a traced process's descriptor. Raises OSError."""
     with ExitStack() as opened:
-        pidfd = os.pidfd_open(pid)
+        pidfd = own_call("pidfd_open", pid, 0)  # a Python that was built for an old kernel lacks `os.pidfd_open`
         opened.callback(os.close, pidfd)
         copy = own_call("pidfd_getfd", pidfd, fd, 0)
         opened.callback(os.close, copy)
