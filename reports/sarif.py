@@ -15,7 +15,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections import Counter
-from pathlib import PurePath
+from pathlib import Path
 from urllib.parse import quote
 
 from splitbrain.harness import __version__
@@ -58,7 +58,7 @@ def sarif(answer: GateDocument) -> str:
                 "rules": [_rule(name) for name in rules],
             }
         },
-        "automationDetails": {"id": f"splitbrain/{PurePath(answer['file']).stem}/"},
+        "automationDetails": {"id": f"splitbrain/{Path(answer['file']).stem}/"},
         "invocations": [{"executionSuccessful": answer["exit_code"] in (0, 1, 3), "exitCode": answer["exit_code"]}],
         "columnKind": "unicodeCodePoints",
         "results": results,
@@ -111,7 +111,7 @@ def _result(case: CaseDocument, place: int) -> dict[str, Json]:
 
 
 def _location(case: CaseDocument) -> dict[str, Json]:
-    where = PurePath(case["file"])
+    where = Path(case["file"])
     artifact = {"uri": quote(where.as_posix())}
     if where.is_absolute():
         artifact["uri"] = where.as_uri()
