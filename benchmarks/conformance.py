@@ -3,8 +3,8 @@
 Only tests that pass natively count. A test that fails in the simulator is rerun on its own, simulated and natively.
 Each suite is simulated twice, to check that its output and hash are deterministic.
 
-Requires unshare, setpriv, ip, and a Python 3.11 or later that the user `nobody` can execute. The Go suites require Go.
-If that Python has no test suite, Debian's package of the suite is downloaded.
+Requires unshare, setpriv, ip, and Go for its suites. The user `nobody` must be able to execute both splitbrain's Python
+and the tested one. If the latter has no test suite, Debian's package of the suite is downloaded.
 """
 
 from __future__ import annotations

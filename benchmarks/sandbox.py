@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -57,7 +58,7 @@ class Sandbox:
     """A sandbox that runs commands in the directory `home`. That directory is inside the directory `work`.
 
     A command is considered hung if it prints nothing for `silence_s` seconds. That limit grows with the machine's load.
-    `python` is the interpreter that runs the supervisor. With `has_stalls`, the threads of a simulated command stall
+    `python` is the interpreter for simulated scripts. With `has_stalls`, the threads of a simulated command stall
     at system calls and atomic instructions.
     """
 
@@ -124,7 +125,14 @@ class Sandbox:
         }
         (self.home / "configuration.json").write_text(json.dumps(configuration))
         core = self.home.with_suffix(".so")
-        return [self.python, "-IS", "-c", SUPERVISE, str(core), str(self.home / "configuration.json")]
+        return [
+            os.path.realpath(sys.executable),
+            "-IS",
+            "-c",
+            SUPERVISE,
+            str(core),
+            str(self.home / "configuration.json"),
+        ]
 
     def _wait(self, child: subprocess.Popen[bytes], log: Path) -> bool:
         """Waits for the command. Returns True if it exits, and False if it hangs or prints too much."""

@@ -56,6 +56,7 @@ def programs(*names: str) -> bytes:
     paths = [str(shutil.which(name)) for name in names]
     needed = subprocess.run(["ldd", *paths], capture_output=True, text=True, check=False).stdout
     libraries = sorted(set(re.findall(r"(/\S+) \(0x", needed)))
+    libraries.append("/etc/ld.so.cache")  # locates those outside the loader's default directories
     return layer(
         [
             directory("tmp", mode=0o1777),

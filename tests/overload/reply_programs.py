@@ -47,6 +47,13 @@ def by_sendmmsg(connection: socket.socket, messages: list[bytes]) -> int:
     return sum(header[7] for header in headers)
 
 
+def by_pwritev2(connection: socket.socket, data: bytes) -> int:
+    """`os.pwritev` uses this call only in a Python that was built with a recent C library."""
+    buffer = ctypes.create_string_buffer(data, len(data))
+    vector = (ctypes.c_size_t * 2)(ctypes.addressof(buffer), len(buffer))
+    return ctypes.CDLL(None).pwritev2(connection.fileno(), vector, 1, ctypes.c_long(-1), 0)
+
+
 def without_blocking(connection: socket.socket, data: bytes) -> int:
     select.select([], [connection], [])
     return connection.send(data, socket.MSG_DONTWAIT)
@@ -55,7 +62,7 @@ def without_blocking(connection: socket.socket, data: bytes) -> int:
 CALLS: dict[str, Callable[[socket.socket, bytes], int]] = {
     "write": lambda connection, data: os.write(connection.fileno(), data),
     "writev": lambda connection, data: os.writev(connection.fileno(), [data[:3], data[3:]]),
-    "pwritev2": lambda connection, data: os.pwritev(connection.fileno(), [data], -1),
+    "pwritev2": by_pwritev2,
     "send": without_blocking,
     "sendmsg": lambda connection, data: connection.sendmsg([data[:3], data[3:]]),
     "sendmmsg": lambda connection, data: by_sendmmsg(connection, [data[:3], data[3:]]),
