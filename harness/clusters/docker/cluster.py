@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
-import sys
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -34,6 +33,7 @@ from splitbrain.harness.clusters.docker.root_faults import RootFaults
 from splitbrain.harness.clusters.docker.sidecar_faults import SidecarFaults
 from splitbrain.harness.clusters.docker.sidecar_faults import ensure_image as ensure_sidecar_image
 from splitbrain.harness.clusters.linux import addresses, ledger, logs, naming, nft
+from splitbrain.harness.clusters.linux._module_path import inherited_module_path
 from splitbrain.harness.clusters.linux.agent.commands import AgentCluster
 from splitbrain.harness.clusters.linux.agent.server import LEASE_S
 from splitbrain.harness.clusters.linux.capabilities import problems
@@ -87,7 +87,7 @@ class DockerCluster(AgentCluster):
         self._record = ledger.Record(run, self.name, str(self._controller))
         self._table = nft.Table(nft.PREFIX + run, str(self._controller))
         self._client_logs = self._record.scratch / CLIENTS
-        modules = os.pathsep.join(filter(None, sys.path))
+        modules = os.pathsep.join(inherited_module_path())
         self._clients = KeptPrograms(self._client_logs, {**os.environ, "PYTHONPATH": modules})
         self._open = ExitStack()
         self._reaper = Warden(lease_s=self.lease_s)

@@ -13,6 +13,7 @@ from typing import Any
 
 import splitbrain
 from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux._module_path import inherited_module_path
 from splitbrain.harness.clusters.linux.agent.protocol import decode, encode, unpack_error
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.contracts.errors import ClusterError
@@ -34,7 +35,7 @@ def environment() -> dict[str, str]:
     return {
         "PATH": f"{path}:/usr/local/sbin:/usr/sbin:/sbin",
         "LANG": os.environ.get("LANG", "C.UTF-8"),
-        "PYTHONPATH": os.pathsep.join([*(os.path.abspath(entry) for entry in sys.path), str(_OURS)]),  # noqa: PTH100
+        "PYTHONPATH": os.pathsep.join([*inherited_module_path(), str(_OURS)]),
         "PYTHONDONTWRITEBYTECODE": "1",
     }
 

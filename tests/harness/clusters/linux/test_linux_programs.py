@@ -2,9 +2,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.clusters.linux._module_path import inherited_module_path
 from splitbrain.harness.clusters.linux.programs import not_installed, programs
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.target import CommandService, Daemon, NodeService
@@ -62,3 +64,9 @@ def test_programs_that_cannot_be_told_apart_or_are_none_are_refused() -> None:
 def test_a_missing_program_names_its_packages_only_if_the_target_lists_some() -> None:
     assert not_installed("store", ["stored"], ()) == "store needs stored on this machine"
     assert not_installed("store", ["stored"], ["a", "b"]).endswith("(on Debian: apt-get install a b)")
+
+
+def test_programs_inherit_the_controllers_modules_but_not_its_standard_library() -> None:
+    inherited = [Path(entry) for entry in inherited_module_path()]
+    assert Path(pytest.__file__).parents[1] in inherited
+    assert not [entry for entry in inherited if (entry / "os.py").exists() or entry.name == "lib-dynload"]
