@@ -14,8 +14,10 @@ pytestmark = [pytest.mark.network, pytest.mark.modules("uv"), needs_supervisor]
 
 PLUGINS = ("asyncio", "check", "cov", "django", "env", "mock", "randomly", "rerunfailures", "timeout", "xdist")
 
+PLUGINS_OF_PYTEST_7 = [f"--exclude-newer-package=pytest-{name}=2023-12-31" for name in PLUGINS]
+
 VERSIONS = {
-    "oldest": ["pytest==7.4.0", "pluggy==1.0.0", *OLD_RELEASES],
+    "oldest": ["pytest==7.4.0", "pluggy==1.0.0", *OLD_RELEASES, *PLUGINS_OF_PYTEST_7],
     "newest": ["pytest"],
 }
 
