@@ -116,10 +116,10 @@ rustfmt:
 clippy:
 	$(UNLESS_PASSED) cargo clippy --quiet --manifest-path core/Cargo.toml --workspace --all-targets --test system -- -D warnings
 
-# The supervisor is the only crate whose code depends on the platform.
+# Only the supervisor's code depends on the platform. The other crates must also suit an older Rust, as in the launcher.
 cross-check:
 	$(UNLESS_PASSED) tools/arm64/cross.sh cargo check --quiet --ignore-rust-version \
-		--manifest-path core/supervisor/Cargo.toml \
+		--manifest-path core/Cargo.toml --workspace --exclude splitbrain-python \
 		--lib --bins --test quick --test system --target aarch64-unknown-linux-gnu --target aarch64-apple-darwin
 
 # Reads every page again, because a change to one page can break the links of another.

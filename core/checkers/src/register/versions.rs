@@ -178,7 +178,7 @@ impl Counts {
         let mut at = at + 1;
         while at < self.0.len() {
             self.0[at] += 1;
-            at += at.isolate_lowest_one();
+            at += at & at.wrapping_neg();
         }
     }
 
