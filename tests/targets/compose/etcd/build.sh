@@ -56,7 +56,7 @@ for name in sh rm chown ls cat; do ln -s busybox "base/bin/$name"; done
 echo 'root:x:0:0::/root:/bin/sh' >base/etc/passwd
 echo 'root:x:0:' >base/etc/group
 # shellcheck disable=SC2046
-cp -L --parents $(ldd "etcd-$server/etcd" "$commands/entrypoint/entrypoint" | sed -n 's|.*[[:space:]]\(/[^ ]*\) (0x.*|\1|p' | sort -u) base/
+cp -L --parents /etc/ld.so.cache $(ldd "etcd-$server/etcd" "$commands/entrypoint/entrypoint" | sed -n 's|.*[[:space:]]\(/[^ ]*\) (0x.*|\1|p' | sort -u) base/
 
 image() { # TAG CONTEXT DOCKERFILE
     printf '%b\n' "$3" >Dockerfile

@@ -21,7 +21,7 @@ programs="$home/bin/postgres $home/bin/initdb $home/lib/plpgsql.so $home/lib/dic
 # shellcheck disable=SC2086
 libraries=$(ldd $programs | sed -n 's|.*[[:space:]]\(/[^ ]*\) (0x.*|\1|p' | sort -u)
 # shellcheck disable=SC2086
-cp -rL --parents $programs $libraries /usr/share/zoneinfo/UTC root/
+cp -rL --parents $programs $libraries /etc/ld.so.cache /usr/share/zoneinfo/UTC root/
 mkdir -p root/usr/share/postgresql
 cp -r "/usr/share/postgresql/$version" root/usr/share/postgresql/
 rm -rf "root/usr/share/postgresql/$version/man"
