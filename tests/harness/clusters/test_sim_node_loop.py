@@ -257,8 +257,8 @@ def test_an_eager_task_starts_at_once_unless_its_node_is_dead(bench: Bench) -> N
         bench.do(word)
 
     def start() -> None:
-        asyncio.create_task(do("eager"), eager_start=True)  # noqa: RUF006
-        bench.do("created")
+        task = asyncio.create_task(do("eager"), eager_start=True)
+        bench.do("done" if task.done() else "pending")
 
     async def story() -> None:
         bench.node.call_soon(start)
@@ -266,7 +266,7 @@ def test_an_eager_task_starts_at_once_unless_its_node_is_dead(bench: Bench) -> N
         bench.node.kill()
         bench.node.create_task(do("dead"), eager_start=True)
 
-    assert bench.run(story) == ["0 eager", "0 created"]
+    assert bench.run(story) == ["0 eager", "0 done"]
 
 
 def test_a_killed_loop_takes_no_new_work(bench: Bench) -> None:
