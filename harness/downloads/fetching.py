@@ -230,5 +230,4 @@ def _unpack(file: Path, folder: Path) -> None:
         with zipfile.ZipFile(file) as archive:
             archive.extractall(folder)
         return
-    # Python's tarfile keeps members inside the folder only from 3.11.4 on; Debian 12 has 3.11.2.
     _run(["tar", "--no-same-owner", "--no-same-permissions", "-xf", str(file.absolute())], folder)
