@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from splitbrain.harness._explaining.headline import plain
 from splitbrain.harness.batch._headlines import few, under_faults
-from splitbrain.harness.batch.campaign._overview import Coverage, one_line
+from splitbrain.harness.batch.campaign._results.coverage import Coverage, one_line
 from splitbrain.harness.batch.campaign._situations.text import unclaimed_loss
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure

@@ -18,15 +18,11 @@ from splitbrain.harness.batch.campaign._isolation import (
     phenomena_by_target,
     tables_by_target,
 )
-from splitbrain.harness.batch.campaign._overview import (
-    advice,
-    caveats,
-    coverage_rows,
-    describe,
-    impossible,
-    points_tried,
-)
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._results.coverage import coverage_rows
+from splitbrain.harness.batch.campaign._results.crash_points import points_tried
+from splitbrain.harness.batch.campaign._results.gaps import describe
+from splitbrain.harness.batch.campaign._results.remarks import advice, caveats, impossible
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.batch.campaign._situations import text as situation_text
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument

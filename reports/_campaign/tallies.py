@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from splitbrain.harness.batch.campaign._overview import claim_labels
+from splitbrain.harness.batch.campaign._results.gaps import claim_labels
 from splitbrain.harness.batch.campaign._search.account import Outcome
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, Place, PlaceKind
 from splitbrain.harness.contracts._checker_names import printed

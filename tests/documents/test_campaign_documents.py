@@ -140,14 +140,16 @@ def test_optional_keys_are_spelled_as_declared() -> None:
     kinds = [kind for module in modules for kind in vars(module).values() if is_typeddict(kind)]
     declared = {key for kind in kinds for key in kind.__annotations__} | Bounds().to_json().keys()
     readers = (
-        *(f"harness/batch/campaign/{package}/*.py" for package in ("_overview", "_recording", "_results")),
+        *(f"harness/batch/campaign/{package}/*.py" for package in ("_recording", "_results")),
         "harness/batch/campaign/_profiling/stored_profiles.py",
         "harness/cli/_campaign/*.py",
         *(f"harness/reference/{module}.py" for module in ("pages", "terminal", "wording")),
         "reports/_campaign/*.py",
         "reports/serve/campaigns.py",
     )
-    source = "".join(file.read_text(encoding="utf-8") for reader in readers for file in STORED.parents[1].glob(reader))
+    files = {reader: list(STORED.parents[1].glob(reader)) for reader in readers}
+    assert all(files.values()), "a module has moved"
+    source = "".join(file.read_text(encoding="utf-8") for matches in files.values() for file in matches)
     used = {*re.findall(r'(?<!given)\.get\("(\w+)"', source), *re.findall(r'"(\w+)" (?:not )?in ', source)}
     assert "stopped" in used
     assert used - declared == set()

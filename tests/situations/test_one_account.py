@@ -10,11 +10,11 @@ from random import Random
 import pytest
 import yaml
 
-from splitbrain.harness.batch.campaign._overview import missing_failovers
 from splitbrain.harness.batch.campaign._recording.call import Call
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._results.remarks import missing_failovers
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.batch.campaign._situations import claims_file, text
 from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, FAILOVERS, ROWS

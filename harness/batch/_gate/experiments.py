@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
-from splitbrain.harness.batch.campaign._overview import counted_points, points_in_words
+from splitbrain.harness.batch.campaign._results.crash_points import counted_points, points_in_words
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance
 from splitbrain.harness.contracts._documents.experiments import CrashPoints
 

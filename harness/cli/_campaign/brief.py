@@ -11,16 +11,8 @@ from pathlib import Path
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
 from splitbrain.harness.batch._reducing import record
-from splitbrain.harness.batch.campaign._overview import (
-    NAMES_MAX,
-    caveats,
-    changes,
-    coverage_rows,
-    listed,
-    missing_failovers,
-    one_line,
-    with_own_options,
-)
+from splitbrain.harness.batch.campaign._results.coverage import NAMES_MAX, coverage_rows, listed, one_line
+from splitbrain.harness.batch.campaign._results.remarks import caveats, changes, missing_failovers, with_own_options
 from splitbrain.harness.batch.campaign._results.uninjected import is_impossible
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import fixes, summary, tables, wording

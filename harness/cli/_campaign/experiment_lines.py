@@ -6,7 +6,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from splitbrain.harness.batch.campaign._overview import advice, describe, impossible, points_tried
+from splitbrain.harness.batch.campaign._results.crash_points import points_tried
+from splitbrain.harness.batch.campaign._results.gaps import describe
+from splitbrain.harness.batch.campaign._results.remarks import advice, impossible
 from splitbrain.harness.contracts._documents.campaign import CampaignCoverage, CampaignDocument
 from splitbrain.harness.contracts._documents.experiments import AccountDocument
 

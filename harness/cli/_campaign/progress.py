@@ -13,8 +13,8 @@ from splitbrain.harness._explaining.finding import stored_finding
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
-from splitbrain.harness.batch.campaign._overview import one_line
 from splitbrain.harness.batch.campaign._recording.run import Run
+from splitbrain.harness.batch.campaign._results.coverage import one_line
 from splitbrain.harness.batch.campaign._results.findings import Finding, findings
 from splitbrain.harness.batch.campaign.runner import Runner
 from splitbrain.harness.cli._campaign import wording

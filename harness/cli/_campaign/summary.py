@@ -7,7 +7,10 @@ import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._overview import ONLY_MEASURED, in_words, missing_failovers, points_tried
+from splitbrain.harness.batch.campaign._results.coverage import family_in_words
+from splitbrain.harness.batch.campaign._results.crash_points import points_tried
+from splitbrain.harness.batch.campaign._results.experiments import ONLY_MEASURED
+from splitbrain.harness.batch.campaign._results.remarks import missing_failovers
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import tables, wording
 from splitbrain.harness.contracts._checker_names import printed
@@ -118,7 +121,7 @@ def _coverage(found: CampaignDocument) -> str:
     possible = [fault for fault in found["untried"] if fault.get("is_possible")]
     for heading, is_measured in (("untried faults", False), ("tried only for the table", True)):
         families = sorted(
-            {in_words(fault["family"]) for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured}
+            {family_in_words(fault["family"]) for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured}
         )
         if families:
             more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""

@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign import _overview
-from splitbrain.harness.batch.campaign._overview import caveats, changes
+from splitbrain.harness.batch.campaign._results.coverage import family_in_words
+from splitbrain.harness.batch.campaign._results.remarks import caveats, changes
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._plain_words import workload_in_words
@@ -48,7 +48,7 @@ def best_run(failure: CampaignFailure) -> str:
 
 def faults_of(failure: CampaignFailure) -> str:
     """Names the faults that took effect. If none is known to have, it names those that were injected."""
-    return ", ".join(map(_overview.in_words, failure.get("applied") or failure["nemeses"]))
+    return ", ".join(map(family_in_words, failure.get("applied") or failure["nemeses"]))
 
 
 def findings_command(found: CampaignDocument, runs_root: Path) -> str:

@@ -14,10 +14,10 @@ from signal import SIGTERM
 from splitbrain.harness.batch.campaign._essentials import plans
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
 from splitbrain.harness.batch.campaign._essentials.evidence import CONTENTION, has_place
-from splitbrain.harness.batch.campaign._overview import in_words
 from splitbrain.harness.batch.campaign._profiling.first_plans import workloads_of
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.run import Run
+from splitbrain.harness.batch.campaign._results.coverage import family_in_words
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
 from splitbrain.harness.batch.campaign._schedules.failover_probe import UNTIL_A_FAILOVER
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
@@ -193,7 +193,7 @@ def _other_faults(subject: Subject, essentials: Sequence[Essential]) -> list[Ess
     """Returns the further faults that `--nemesis` names. Without it, a list that has no fault gets any one."""
     listed = {essential.family for essential in essentials if essential.family}
     families = (family for family in claimed_families(subject.space) if family not in listed)
-    others = (Essential("fault", in_words(family), family) for family in families)
+    others = (Essential("fault", family_in_words(family), family) for family in families)
     possible = (essential for essential in others if plans.is_possible(subject, essential))
     if expanded_families(subject.space.bounds.families or ()):
         return list(possible)

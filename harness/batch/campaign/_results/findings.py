@@ -18,17 +18,18 @@ from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerpri
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._essentials import evidence
 from splitbrain.harness.batch.campaign._isolation import isolation_table, system_of
-from splitbrain.harness.batch.campaign._overview import experiments, untried_faults, with_own_options
 from splitbrain.harness.batch.campaign._recording.builds import latest_changes, of_build
 from splitbrain.harness.batch.campaign._recording.call import ClaimKey
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, Record
 from splitbrain.harness.batch.campaign._recording.run import Failure, Run, without_repeats
 from splitbrain.harness.batch.campaign._results import caveats, own_evidence
+from splitbrain.harness.batch.campaign._results.experiments import experiments, untried_faults
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.mistakes import first_mistake
 from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
 from splitbrain.harness.batch.campaign._results.reached import never_hit
 from splitbrain.harness.batch.campaign._results.recurrence import Recurrence
+from splitbrain.harness.batch.campaign._results.remarks import with_own_options
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.batch.campaign._results.undisturbed import undisturbed
 from splitbrain.harness.batch.campaign._results.uninjected import uninjected

@@ -11,11 +11,11 @@ from random import Random
 import pytest
 
 from splitbrain.harness.batch.campaign._essentials.essential import Essential
-from splitbrain.harness.batch.campaign._overview import in_words
 from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.call import Call, NamedFault
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._recording.run import Run
+from splitbrain.harness.batch.campaign._results.coverage import family_in_words
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.caveats import Exits
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place
@@ -91,7 +91,7 @@ def rows_of(screen: str) -> dict[str, str]:
 
 
 def faults_in(text: str) -> set[str]:
-    return {family for family in FAMILIES if in_words(family) in text or f"one {family}" in text}
+    return {family for family in FAMILIES if family_in_words(family) in text or f"one {family}" in text}
 
 
 def claims_in(text: str) -> set[str]:
@@ -125,7 +125,7 @@ def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str])
     assert faults_in(rows["untried"]).isdisjoint(tried | missing)
     assert held.isdisjoint(claims_in(rows["untried"]) | claims_in(rows["because"]))
     assert not any(f"not injected: raft: {family}" in rows["because"] for family in tried)
-    assert not any(f"some {in_words(family)}" not in rows["tried"] for family in tried & missing)
+    assert not any(f"some {family_in_words(family)}" not in rows["tried"] for family in tried & missing)
     assert not (screen.startswith("✓ pass") and (missing or rows["because"]))
     assert not (screen.startswith("✓ pass") and any(run.is_outage for run in runs))
     assert set(re.findall(r"(node\d+) exited", page)) == {exits.node for run in runs for exits in run.exits}

@@ -13,9 +13,10 @@ import pytest
 
 from splitbrain.harness.batch._gate.search import Search, space_of
 from splitbrain.harness.batch._gate.stated import Stated
-from splitbrain.harness.batch.campaign._overview import counted_points, coverage_rows
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.run import Run
+from splitbrain.harness.batch.campaign._results.coverage import coverage_rows
+from splitbrain.harness.batch.campaign._results.crash_points import counted_points
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.aims import Aims
 from splitbrain.harness.batch.campaign._search.candidates import Candidate

@@ -18,11 +18,11 @@ from splitbrain.harness.batch.campaign._essentials import evidence, plans
 from splitbrain.harness.batch.campaign._essentials.checklist import checklist
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
 from splitbrain.harness.batch.campaign._essentials.work import do_essentials
-from splitbrain.harness.batch.campaign._overview import one_line
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.call import Call
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._recording.run import Run
+from splitbrain.harness.batch.campaign._results.coverage import one_line
 from splitbrain.harness.batch.campaign._results.findings import verdict_of
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind

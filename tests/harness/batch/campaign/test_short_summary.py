@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign._overview import describe
+from splitbrain.harness.batch.campaign._results.gaps import describe
 from splitbrain.harness.cli._campaign.summary import show_summary
 from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
 from tests.harness.batch.campaign.runs import ERROR, FAIL, UNSURE, ran

@@ -1,0 +1,199 @@
+# mypy: disallow-any-explicit
+"""Says what held, what was tried and what is untried, for the summary of `splitbrain test` and the campaign page.
+
+It reads the account of the current build, from which the page's tables are made too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from splitbrain.harness._explaining.story.words import joined
+from splitbrain.harness.batch.campaign._search.account import State
+from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
+from splitbrain.harness.contracts._checker_names import claim_in_words, printed
+from splitbrain.harness.contracts._documents.campaign import CampaignDocument, EssentialDocument
+from splitbrain.harness.contracts._documents.experiments import ExperimentDocument
+
+_WORDS = {
+    "clock": "wrong clocks",
+    "corruption": "damaged files",
+    "dependency": "slow or broken connections",
+    "disk": "disk errors",
+    "kill": "kills",
+    "limits": "scarce resources",
+    "membership": "changes of membership",
+    "operator": "operator commands",
+    "packet": "lost or slow packets",
+    "partition": "partitions",
+    "pause": "pauses",
+    "power": "power losses",
+    "restart": "planned stops",
+    "surge": "surges of load",
+    "sweep": "lost or late messages",
+    "sweep-kill": "kills or stops during a request",
+    "sweep-pause": "stalls or pauses during a request",
+}
+
+
+def family_in_words(family: str) -> str:
+    """Returns a plural such as `wrong clocks`. A fault of another package keeps its own name."""
+    return _WORDS.get(family, family)
+
+
+NAMES_MAX = 4
+"""The number of claims or roles that a line names."""
+
+
+class Coverage(NamedTuple):
+    """The claims and the fault families of a campaign with one target. No name is in two lists.
+
+    Attributes:
+        held: The claims that were judged and never violated. Unless no fault is possible, each has met one.
+        tried: The faults under which a claim was judged.
+        measured: The faults that only have a row in the table of their costs.
+        untried_faults: The other faults that the search can use, those of its main schedules first.
+        too_harsh: The claimed faults that no run will have, because only claims about time cover them.
+    """
+
+    held: list[str]
+    untried_claims: list[str]
+    tried: list[str]
+    measured: list[str]
+    untried_faults: list[str]
+    too_harsh: list[str]
+
+    @classmethod
+    def of(cls, found: CampaignDocument) -> Coverage:
+        accounts = found["experiments"].values()
+        experiments = [experiment for account in accounts for experiment in account["each"]]
+        with_fault = [experiment for experiment in experiments if experiment["family"]]
+        judged = [experiment for experiment in with_fault if experiment["state"] != State.UNTRIED.value]
+        untried_claims = _without(_claims(with_fault), _claims(judged))
+        untried_claims += _without((printed(claim["claim"]) for claim in found["unchecked"]), untried_claims)
+        passed = (printed(claim["claim"]) for claim in found["claims"] if claim["clean"] > claim["excused"])
+        violated = [printed(claim["claim"]) for claim in found["claims"] if claim["violated"]]
+        tried = sorted({experiment["family"] for experiment in judged})
+        measured = _without((family for row in found["situations"] for family in row["faults"]), tried)
+        planned = [experiment["family"] for experiment in with_fault]
+        harsh = (
+            fault["family"] for account in accounts for fault in account["impossible"] if fault["why"] == TOO_HARSH
+        )
+        return cls(
+            held=sorted(_without([*passed, *_claims(judged)], [*violated, *untried_claims])),
+            untried_claims=_without(untried_claims, violated),
+            tried=tried,
+            measured=measured,
+            untried_faults=_without(planned, [*tried, *measured]),
+            too_harsh=_without(harsh, [*planned, *measured]),
+        )
+
+
+def coverage_rows(found: CampaignDocument) -> Iterator[tuple[str, str]]:
+    """Yields a label and a text for each line. A line without a label continues the previous one."""
+    coverage, essentials = Coverage.of(found), found.get("essentials", ())
+    done = [essential for essential in essentials if essential["is_done"]]
+    missing = [essential for essential in essentials if not essential["is_done"]]
+    if missing:
+        yield "missing", one_line((essential["text"], essential["role"]) for essential in missing)
+    if coverage.held:
+        yield "passed", _claims_in_words(found, coverage.held, _faultless_claims(found) if coverage.tried else ())
+    if done or found["experiments"]:  # an interrupt may come before the account is begun
+        yield from _labelled("tried", _tried(coverage, done, _families(missing)))
+    yield from _labelled("untried", _untried(found, coverage, _families(missing)))
+
+
+def _tried(coverage: Coverage, done: Sequence[EssentialDocument], missing: Sequence[str]) -> Iterator[str]:
+    """Yields the essentials that are done, and then the other faults. Those of `missing` were not enough."""
+    others = _without(coverage.tried, _families(done))
+    faults = ", ".join(
+        f"some {family_in_words(family)}" if family in missing else family_in_words(family) for family in others
+    )
+    if done:
+        yield one_line((essential["text"], essential["role"]) for essential in done)
+    if faults or not done:
+        yield f"also {faults}" if done else faults or "nothing yet"
+
+
+def _untried(found: CampaignDocument, coverage: Coverage, missing: Sequence[str]) -> Iterator[str]:
+    """Yields the widest gaps first. The faults of the line `missing` are not named again."""
+    if faults := _without(coverage.untried_faults, missing):
+        yield _faults_in_words(faults)
+    if coverage.untried_claims:
+        yield f"every fault for these claims: {_claims_in_words(found, coverage.untried_claims)}"
+    points = [counts for account in found["experiments"].values() if (counts := account.get("crash_points"))]
+    tried, total = (sum(counts[name] for counts in points) for name in ("tried", "total"))
+    if 0 < tried < total:
+        yield f"{total - tried:,} of the {total:,} known outcomes of a crash during a write or a start"
+    has_more = any(account["untried"] for account in found["experiments"].values())
+    if has_more and coverage.tried and not (faults or coverage.untried_claims):
+        yield "other timings and combinations of these faults"
+    if coverage.too_harsh:
+        yield f"{_faults_in_words(coverage.too_harsh)}, which are too harsh for claims about time"
+
+
+def one_line(essentials: Iterable[tuple[str, str]]) -> str:
+    """Returns essentials as in `concurrent writes; a kill and a SIGTERM of api and db`, given their texts and roles."""
+    roles_of: dict[str, list[str]] = {}
+    for text, role in essentials:
+        roles_of.setdefault(text, []).extend([role] if role else [])
+    texts_of: dict[str, list[str]] = {}
+    for text, roles in roles_of.items():
+        texts_of.setdefault(_of_roles(roles) or text, []).append(text)
+    parts = [joined(texts) + (place if roles_of[texts[0]] else "") for place, texts in texts_of.items()]
+    return ("; " if any(roles_of.values()) else ", ").join(parts)
+
+
+def _of_roles(roles: Sequence[str]) -> str:
+    if len(roles) > NAMES_MAX:
+        return f" of {len(roles)} services"
+    return f" of {joined(roles)}" if roles else ""
+
+
+def listed(names: Sequence[str], separator: str = ", ") -> str:
+    more = len(names) - NAMES_MAX
+    return separator.join(names) if more <= 1 else f"{separator.join(names[:NAMES_MAX])} and {more:,} more"
+
+
+def _labelled(label: str, lines: Iterable[str]) -> Iterator[tuple[str, str]]:
+    return (("" if place else label, line) for place, line in enumerate(lines))
+
+
+def _claims_in_words(found: CampaignDocument, claims: Sequence[str], faultless: Collection[str] = ()) -> str:
+    """The `faultless` claims are marked, because the faults that a summary lists did not meet them."""
+    words = {
+        printed(experiment["claim"]): claim_in_words(experiment["claim"], target, experiment["workload"])
+        for target, account in found["experiments"].items()
+        for experiment in account["each"]
+    }
+
+    def described(claim: str) -> str:
+        name = words.get(claim) or claim_in_words(claim, "", "")
+        return f"{name} without faults" if claim in faultless else name
+
+    return listed(list(dict.fromkeys(map(described, claims))))
+
+
+def _faultless_claims(found: CampaignDocument) -> list[str]:
+    """Returns the claims that cover no fault of the search."""
+    experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
+    return _without(_claims(experiments), _claims([experiment for experiment in experiments if experiment["family"]]))
+
+
+def _faults_in_words(families: Iterable[str]) -> str:
+    return ", ".join(map(family_in_words, families))
+
+
+def _families(essentials: Iterable[EssentialDocument]) -> list[str]:
+    return [essential["family"] for essential in essentials]
+
+
+def _claims(experiments: Iterable[ExperimentDocument]) -> list[str]:
+    return [printed(experiment["claim"]) for experiment in experiments]
+
+
+def _without(names: Iterable[str], excluded: Iterable[str]) -> list[str]:
+    """Returns the other names, each once, in their order."""
+    unwanted = set(excluded)
+    return [name for name in dict.fromkeys(names) if name not in unwanted]
