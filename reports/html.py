@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import yaml
 from markupsafe import escape
 
+from splitbrain.harness._explaining.cause import is_only_late
 from splitbrain.harness._explaining.diagnosis.selection import Diagnosis
 from splitbrain.harness.contracts._checker_names import printed, printed_expectation
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
@@ -99,6 +100,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         else [],
         impact_examples=_examples(run, _proofs_of_impact(run, others), "proof"),
         finding=proofs and proofs.finding,
+        is_only_late=bool(proofs and proofs.finding and is_only_late(proofs.finding["cause"])),
         leading=proofs and proofs.leading,
         diagrams=_diagrams(run, proofs, back) if proofs else {},
         run_facts=Diagnosis(run.folder, run.history).of_undecided_run(_FACTS_MAX) if is_undecided else [],

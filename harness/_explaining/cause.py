@@ -40,6 +40,11 @@ def is_settled(cause: Cause) -> bool:
     return cause["standing"] in ("confirmed", "no-fault")
 
 
+def is_only_late(cause: Cause) -> bool:
+    """Returns whether the claim has held after a long wait, in the recorded run as well as in the smallest one."""
+    return "delay" in cause and not cause["delay"].get("may_hide_failure")
+
+
 def is_ready_for_a_fix(cause: Cause) -> bool:
     """Returns whether the cause is known, and the rate with which a changed build can be compared."""
     return is_settled(cause) and "rate" in cause and cause["rate"]["failed"] > 0

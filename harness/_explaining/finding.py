@@ -12,6 +12,7 @@ from splitbrain.harness._explaining.cause import (
     FEW_FAULTS,
     conclusion,
     delay_in_words,
+    is_only_late,
     is_ready_for_a_fix,
     is_settled,
     replays_in_words,
@@ -155,7 +156,8 @@ class Findings:
     def _untested_cause(self, claim: str, anomaly: Anomaly) -> Cause:
         """Returns the cause of a violation that no replay has looked for.
 
-        Once a run has failed without faults, its violations of the same kind are known to need none.
+        Once a run has failed without faults, its violations of the same kind are known to need none. Once a claim has
+        held after a long wait, all its violations are known to be only late.
         """
         stored = self._stored
         if stored and stored["cause"]["standing"] == "no-fault":
@@ -165,6 +167,8 @@ class Findings:
         cause = without_replays("unknown" if self._faults else "no-fault")
         if noise := conditions_of(self._history):
             cause["conditions"] = noise
+        if stored and stored["claim"] == claim and is_only_late(stored["cause"]):
+            cause["delay"] = stored["cause"]["delay"]
         return cause
 
     def _built(self, claim: str, anomaly: Anomaly, reduced: Reduced) -> Finding:

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from splitbrain.harness._explaining.finding import stored_finding
 from splitbrain.harness._explaining.finding_text import lines
 from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._reducing.findings import presented
+from splitbrain.harness.batch._reducing.findings import presented, publish
 from splitbrain.harness.batch._reducing.lateness import wait_longer
 from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
-from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.explaining import two_bug_store
 
+LOSS = "was acknowledged, and then lost"
+NOTE = "Only late:"
 
-def finding_after_long_wait(folder: Path, bug: str) -> Finding:
+
+def run_after_long_wait(folder: Path, bug: str) -> RunFolder:
     fields = {
         "target": {"name": f"{two_bug_store.__name__}:make", "bugs": [bug]},
         "workload": {"name": "set", "keys": 1, "rate": 20},
@@ -26,16 +30,24 @@ def finding_after_long_wait(folder: Path, bug: str) -> Finding:
     outcome = execute(resolve(Plan.build(fields | {"nodes": 1, "concurrency": 2, "time": 3, "seed": 1})), folder)
     reduction = StoredReduction(outcome.folder, KnownFailure.of(outcome.folder, None, "explain"))
     wait_longer(reduction)
-    return presented(outcome.folder, outcome.finding)
+    publish(reduction)
+    return outcome.folder
 
 
 def test_writes_that_appear_after_minutes_are_not_called_lost(tmp_path: Path) -> None:
-    finding = finding_after_long_wait(tmp_path, "loads-late")
+    run = run_after_long_wait(tmp_path, "loads-late")
+    finding = presented(run, stored_finding(run))
     assert 300 <= finding["cause"]["delay"]["needed_s"] <= 340
     assert finding["headline"].startswith("The system had not settled 90 s after the faults. It is only late")
     assert "lost" not in "\n".join(lines(finding)).replace(str(tmp_path), "")
+    page = run.report.read_text()
+    assert LOSS not in page, "the run's other violations are late too"
+    assert page.count(NOTE) == 3, "the proofs, the claims and the impact quote checkers"
 
 
 def test_writes_that_never_appear_stay_lost(tmp_path: Path) -> None:
-    finding = finding_after_long_wait(tmp_path, "volatile")
+    run = run_after_long_wait(tmp_path, "volatile")
+    finding = presented(run, stored_finding(run))
     assert "delay" not in finding["cause"] and "lost" in finding["headline"]
+    page = run.report.read_text()
+    assert LOSS in page and NOTE not in page
