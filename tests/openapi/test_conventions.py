@@ -132,6 +132,24 @@ def test_the_identifier_of_a_parent_is_not_taken_for_that_of_its_child():
     assert learned["/loans"].create.body["book_id"] == "<book.got-location>"
 
 
+class KeepsOnlyTheReference(Service):
+    """Like an ORM, it takes only the identifier from the reader that a loan embeds."""
+
+    def _create(self, collection, body, path):
+        if path != "/loans":
+            return super()._create(collection, body, path)
+        reader = self.collections[0].items.get(f"/readers/{body['reader']['id']}")
+        return super()._create(collection, {"reader": reader}, path) if reader else answer(409)
+
+
+def test_the_text_of_an_embedded_parent_is_not_taken_for_the_mark_of_its_child():
+    reader = {"type": "object", "properties": {"id": {"type": "integer"}, "name": TEXT}, "required": ["id", "name"]}
+    loans = Collection("/loans", {"reader": reader}, ("reader",))
+    learned = KeepsOnlyTheReference(Collection("/readers"), loans).learned().resources
+    assert learned["/loans"].create.body["reader"] == {"id": "<reader.got.id>", "name": "sb<n>"}
+    assert learned["/loans"].mark.reads == "<got.id>"
+
+
 def test_the_flag_that_fills_a_parent_is_found_whatever_its_name():
     flag = {"type": "boolean"}
     repos, tags = Collection("/repos", {"name": TEXT, "seed": flag, "starter": flag}), Collection("/repos/{repo}/tags")

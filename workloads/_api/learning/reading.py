@@ -151,9 +151,15 @@ def _rank(place: str, parameter: str, is_last: bool) -> tuple[Any, ...]:
 
 
 def is_numbered(path: str, body: Any) -> bool:
-    """Returns whether a create has the unique number outside of its arrays."""
-    single = [values for place, values in places.gathered(body).items() if places.EACH not in place]
-    return templates.is_unique([path, single])
+    """Returns whether a create has the unique number outside of its arrays and its embedded parents.
+
+    A schema may require all fields of an embedded parent, although the server reads only its `id`.
+    """
+    single = {place: values for place, values in places.gathered(body).items() if places.EACH not in place}
+    references = (place for place, values in single.items() if place.endswith(".id") and templates.parents_in(values))
+    parents = tuple(place.removesuffix("id") for place in references)
+    own = [values for place, values in single.items() if not place.startswith(parents)]
+    return templates.is_unique([path, own])
 
 
 def identifier_mark(placeholder: str, item: Item, body: Any) -> Mark | None:
