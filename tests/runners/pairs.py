@@ -107,9 +107,7 @@ fn ping() {}
 """
     _write(folder, "Cargo.toml", '[package]\nname = "shop"\nversion = "0.1.0"\nedition = "2024"\n[workspace]\n')
     _write(folder, "src/lib.rs", source)
-    _call(folder, "cargo", "test", "--offline", "--no-run", "--lib")
-    [program] = (path for path in folder.glob("target/debug/deps/shop-*") if os.access(path, os.X_OK))
-    return _in_shell(str(program))
+    return _in_shell(suites.rust_test_program(folder, "--lib"))
 
 
 def pytest(folder: Path) -> list[str]:

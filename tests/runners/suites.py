@@ -66,6 +66,14 @@ def _call(folder: Path, *argv: object) -> None:
     subprocess.run(list(map(str, argv)), cwd=folder, check=True, capture_output=True, timeout=600)
 
 
+def rust_test_program(folder: Path, *selection: str) -> str:
+    """Builds one test program of a crate, and returns its path. Cargo's releases differ in where they put it."""
+    argv = ["cargo", "test", "--offline", "--no-run", "--message-format=json", *selection]
+    done = subprocess.run(argv, cwd=folder, check=True, capture_output=True, timeout=600)
+    [program] = filter(None, (json.loads(line).get("executable") for line in done.stdout.splitlines()))
+    return program
+
+
 def _tools(folder: Path) -> Path:
     """Returns the directory of the downloaded runners. `SPLITBRAIN_TEST_RUNNERS` may name one that has them."""
     return Path(os.environ.get("SPLITBRAIN_TEST_RUNNERS", folder))

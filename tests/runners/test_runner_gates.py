@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -27,8 +26,7 @@ def entry_of(runner: str, folder: Path) -> dict[str, Any]:
             subprocess.run(["go", "build", "-o", "test2json", "cmd/test2json"], cwd=folder, check=True)
             return {"command": "./test2json ./e2e1.test -test.v=test2json", "report": "output"}
         case "cargo":
-            programs = folder.glob("target/debug/deps/e2e1-*")
-            return {"command": [str(program) for program in programs if os.access(program, os.X_OK)]}
+            return {"command": [suites.rust_test_program(folder, "--test=e2e1")]}
         case "node":
             return {"command": [*call.argv, "test/e2e1.test.mjs"], "report": "output"}
         case "pytest":
