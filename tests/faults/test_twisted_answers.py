@@ -28,7 +28,9 @@ class AtOnce(Toy):
         return None
 
 
-def run(directory: Path, *ways: str, cluster: str = "sim", noise: int = 0, **fields: Any) -> Outcome:
+def run(
+    directory: Path, *ways: str, cluster: str = "sim", start_mb: int = 0, request_mb: int = 0, **fields: Any
+) -> Outcome:
     """A store that answers in these ways, tried for a second."""
     plan = Plan.build(
         {
@@ -44,7 +46,7 @@ def run(directory: Path, *ways: str, cluster: str = "sim", noise: int = 0, **fie
             **fields,
         }
     )
-    options = {"ways": list(ways), "noise": noise}
+    options = {"ways": list(ways), "start_mb": start_mb, "request_mb": request_mb}
     target = AtOnce("twisted", NodeService("twisted:Twisted", packages=("twisted",), options=options), ())
     return record_and_judge(replace(resolve(plan), target=target), RunFolder.create(directory, "twisted", 5))
 
@@ -68,9 +70,8 @@ def test_an_answer_that_says_nothing_leaves_open_what_happened(way: str, tmp_pat
 )
 def test_so_it_does_on_real_nodes_and_of_a_long_log_the_end_is_fetched(cluster: str, tmp_path: Path) -> None:
     load = {"name": "register", "keys": 1, "rate": 8}
-    noise = FILE_BYTES_MAX // MB + 8
-    # Each request logs a megabyte, so repeating the final reads would exceed the quota of logs.
-    outcome = run(tmp_path, *ANSWERS, cluster=cluster, noise=noise, time=10, patience=0, workload=load)
+    start_mb = FILE_BYTES_MAX // MB + 8
+    outcome = run(tmp_path, *ANSWERS, cluster=cluster, start_mb=start_mb, time=10, patience=0, workload=load)
     says_nothing(outcome)
     log = outcome.folder.logs / "n1" / "node.log"
     assert log.stat().st_size == FILE_BYTES_MAX
@@ -82,7 +83,7 @@ def test_so_it_does_on_real_nodes_and_of_a_long_log_the_end_is_fetched(cluster: 
 
 def test_a_log_without_end_is_kept_in_part(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(machine, "LOG_BYTES_MAX", 4 * MB)
-    outcome = run(tmp_path, "nothing", noise=1)
+    outcome = run(tmp_path, "nothing", request_mb=1)
     log = (outcome.folder.logs / "n1" / "node.log").read_text(encoding="utf-8")
     assert MB < len(log) < 5 * MB
     assert any(LAST_WORDS in line for line in log.splitlines()[-3:])

@@ -51,27 +51,30 @@ def compute() -> None:
 
 
 class Twisted(Node):
-    """Answers each request with the next of the named ways; with `noise`, n1 has begun with a log of that many
-    megabytes, and every request is logged with one more."""
+    """Answers each request with the next of the named ways.
 
-    def __init__(self, host: Host, *, ways: list[str], noise: int = 0) -> None:
+    n1 logs `start_mb` megabytes when it starts, and each node logs `request_mb` for each request.
+    """
+
+    def __init__(self, host: Host, *, ways: list[str], start_mb: int, request_mb: int) -> None:
         super().__init__(host)
         self.ways = [(ANSWERS | UNBOUNDED)[way] for way in ways]
-        self.noise = noise
+        self.start_mb = start_mb
+        self.request_mb = request_mb
         self.count = 0
 
     async def start(self) -> None:
-        if self.noise > 1 and self.name == "n1":
-            for _ in range(self.noise):
+        if self.name == "n1":
+            for _ in range(self.start_mb):
                 sys.stderr.write("." * MB + "\n")
         score = Path("/proc/self/oom_score_adj").read_text(encoding="ascii").strip() if sys.platform == "linux" else 0
         self.last_words = f"{LAST_WORDS}, of one that goes at {score}"
 
     def on_read(self, source: str, body: Body) -> Any:
         self.count += 1
-        if self.noise:
+        for _ in range(self.request_mb):
             self.log("." * MB)
-            self.log(self.last_words)
+        self.log(self.last_words)
         answer = self.ways[self.count % len(self.ways)](body)
         if isinstance(answer, dict) and "in_reply_to" in answer:
             return self.send(source, answer)
