@@ -31,7 +31,8 @@ FAULTS: dict[str, dict[str, Any]] = {
     "delay": {"name": "dependency", "behaviours": "delay", "delay": "420ms"},
     **{kind: {"name": "exchange", "behaviours": kind} for kind in ("lose-request", "lose-reply", "delay-request")},
     "delay-reply": {"name": "exchange", "behaviours": "delay-reply", "delay": "1.5s"},
-    **{f"kill-{side}": {"name": "exchange-kill", "sides": side} for side in ("caller", "callee")},
+    "kill-caller": {"name": "exchange-kill", "sides": "caller", "callers": "worker"},
+    "kill-callee": {"name": "exchange-kill", "sides": "callee", "callers": "worker"},
 }
 
 MISTAKES = [
@@ -51,6 +52,9 @@ MISTAKES = [
     ("kill-callee", "books-after-replying", "an order was lost", "kill-caller"),
 ]
 
+SEEDS = range(1, 9)
+"""A fault chooses among the kinds of message, and three of the ledger's four kinds of reply belong to TLS itself."""
+
 
 @pytest.fixture(scope="module")
 def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
@@ -61,7 +65,7 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return Path(shutil.copy(Path(__file__).with_name("order_service.py"), folder))
 
 
-def orders(program: Path, runs: Path, bug: str, fault: str) -> Any:
+def orders(program: Path, runs: Path, bug: str, fault: str, seed: int = 1) -> Any:
     def command(role: str) -> list[str]:
         return [str(Path(sys.executable).resolve()), "-IS", str(program), role, "{data}", bug]
 
@@ -81,9 +85,8 @@ def orders(program: Path, runs: Path, bug: str, fault: str) -> Any:
     # An exchange may be part of a handshake, so it takes several faults to hit an order.
     faults, lasts_s = (1, 5) if nemesis["name"] == "dependency" else (3, 3)
     times = {f"{nemesis['name']}-{i + 1}": {"at": 1.5 + 5 * i, "lasts": lasts_s} for i in range(faults)}
-    return splitbrain.run(
-        str(file), runs=runs, nemeses=[nemesis], fault_times=times, time=(lasts_s + 2) * faults + 1, settle=1, seed=1
-    )
+    load_s = (lasts_s + 2) * faults + 1
+    return splitbrain.run(str(file), runs=runs, nemeses=[nemesis], fault_times=times, time=load_s, settle=1, seed=seed)
 
 
 def said(outcome: Any) -> str:
@@ -95,10 +98,11 @@ def said(outcome: Any) -> str:
 def test_a_mistake_needs_its_fault(
     program: Path, tmp_path: Path, fault: str, bug: str, symptom: str, related: str
 ) -> None:
-    failed = orders(program, tmp_path, bug, fault)
+    outcomes = ((seed, orders(program, tmp_path, bug, fault, seed)) for seed in SEEDS)
+    seed, failed = next((seed, outcome) for seed, outcome in outcomes if outcome.verdict is not Verdict.PASS)
     assert failed.verdict is Verdict.FAIL and symptom in said(failed)
-    assert orders(program, tmp_path, "none", fault).verdict is Verdict.PASS
-    assert orders(program, tmp_path, bug, related).verdict is Verdict.PASS
+    assert orders(program, tmp_path, "none", fault, seed).verdict is Verdict.PASS
+    assert orders(program, tmp_path, bug, related, seed).verdict is Verdict.PASS
 
 
 @needs_supervisor
