@@ -64,7 +64,7 @@ CASES: dict[str, Server] = {
     "mongodb-majority": servers.mongodb_replica_set(1),
     "mongodb-journaled": servers.mongodb(write_concern=1, journal=True),
     "mongodb-unjournaled": servers.mongodb(write_concern=1),
-    "mongodb-rollback": servers.mongodb_replica_set(1, write_concern=1, read_concern="local"),
+    "mongodb-rollback": replace(servers.mongodb_replica_set(1, write_concern=1, read_concern="local"), plan=_BUSY),
     "mongodb-majority-in-memory": replace(servers.mongodb_replica_set(1, journals=False), plan=_BUSY),
     "mongodb-no-journal": servers.mongodb("--nojournal", write_concern="majority"),
     "mongodb-in-memory": servers.mongodb(store=IN_MEMORY),
