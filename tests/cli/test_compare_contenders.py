@@ -110,12 +110,14 @@ def test_target_files_with_one_name_are_told_apart(splitbrain: Splitbrain, tmp_p
 def test_a_weak_setting_reads_nearby_and_a_strong_one_pays_for_the_distance(
     splitbrain: Splitbrain, strong: str, weak: str
 ) -> None:
-    words = ("--plan", str(EXAMPLES / "databases.yaml"), "--seeds", "1", "--no-extra-runs")
+    # The latency of a Galera read varies by half from seed to seed, so it gets as many seeds as the plan has.
+    seeds = "3" if strong == "Galera sync wait" else "1"
+    words = ("--plan", str(EXAMPLES / "databases.yaml"), "--seeds", seeds, "--no-extra-runs")
     targets = splitbrain.json("compare", strong, weak, *words)["targets"]
-    reads_ms = {label: of["regions"]["hyderabad"]["latency_ms"]["read"] for label, of in targets.items()}
+    reads_ms = {label: of["regions"]["hyderabad"]["latency_ms"]["read"]["p50"] for label, of in targets.items()}
     round_trip_ms = 120
-    # A Galera read waits only for the messages that are under way, so only the slower ones take a whole round trip.
-    percentile = "p99" if strong == "Galera sync wait" else "p50"
-    assert reads_ms[weak]["p50"] < round_trip_ms / 4 < reads_ms[strong]["p50"]
-    assert reads_ms[strong][percentile] >= round_trip_ms
+    # A Galera read waits for the messages that are already under way, and seldom needs a round trip of its own.
+    round_trips = 0.5 if strong == "Galera sync wait" else 1
+    assert reads_ms[weak] < round_trip_ms / 4
+    assert reads_ms[strong] >= round_trips * round_trip_ms
     assert targets[weak]["stale_reads"]["stale"] > 0
