@@ -6,7 +6,6 @@ from __future__ import annotations
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
 from itertools import count
 
 from splitbrain.harness._explaining import runs
@@ -15,10 +14,8 @@ from splitbrain.harness._explaining.finding import Findings, Reduced, stored_fin
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import builds, record
 from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
-from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.finding import Finding
-from splitbrain.harness.contracts._documents.run import RunDocument
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running._launch.run import assess_again, execute_in
 from splitbrain.harness.running._timeline.stored_violations import stored_violations
@@ -64,9 +61,7 @@ def save_smallest(reduction: StoredReduction) -> None:
 
 def record_messages(folder: RunFolder) -> None:
     """Replays a stored run for its messages, and writes its finding and its report again."""
-    outcome = assess_again(resolve(plan_file.to_repeat(folder)), folder)
-    wall_s = reading.read(RunDocument, folder.verdict)["stats"].get("wall_s", 0.0)
-    runs.record_messages(replace(outcome, stats={**outcome.stats, "wall_s": wall_s}))
+    runs.record_messages(assess_again(resolve(plan_file.to_repeat(folder)), folder))
     update(folder)
 
 

@@ -309,8 +309,9 @@ def _known_format(version: Json) -> Json:
 
 
 class EarlierStats(TypedDict, total=False):
-    """The statistics that say why a run was shorter than planned."""
+    """The statistics that the history cannot tell: how long a run took, and why it was shorter than planned."""
 
+    wall_s: float
     quota: QuotaDocument
     stopped: StopDocument
 

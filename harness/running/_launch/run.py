@@ -212,11 +212,13 @@ def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
 
 
 def assess_again(experiment: Experiment, folder: RunFolder) -> Outcome:
-    """Judges a stored run, with the harness failure, the quota and the early stop that its verdict has recorded."""
+    """Judges a stored run, with the harness failure, wall time, quota and early stop that its verdict has recorded."""
     earlier = _earlier_result(folder)
     stats: RunStats = {}
     with suppress(UsageError):
         stored = reading.validate(EarlierStats, earlier.get("stats"), "stats")
+        if "wall_s" in stored:
+            stats["wall_s"] = stored["wall_s"]
         if "quota" in stored:
             stats["quota"] = stored["quota"]
         if "stopped" in stored:
