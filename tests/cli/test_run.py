@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -65,10 +66,12 @@ def test_replay_gives_the_same_history(raft: tuple[Path, Any]) -> None:
     assert again["exit_code"] == 0
 
 
-def test_a_run_is_judged_again_from_its_folder(raft: tuple[Path, Any]) -> None:
+def test_a_run_is_judged_again_from_its_folder(raft: tuple[Path, Any], splitbrain: Splitbrain, tmp_path: Path) -> None:
     folder, verdict = raft
-    again = Splitbrain(folder).json("check", verdict["run"])
+    shutil.copytree(folder / verdict["run"], tmp_path / "copy")  # `check` rewrites files that other tests read
+    again = splitbrain.json("check", "copy")
     assert [claim["verdict"] for claim in again["claims"]] == [claim["verdict"] for claim in verdict["claims"]]
+    assert again["stats"]["wall_s"] == verdict["stats"]["wall_s"], "`explain` plans its replays by this time"
 
 
 def test_equal_seeds_print_equal_bytes_whatever_the_hash_seed(splitbrain: Splitbrain) -> None:
