@@ -19,6 +19,9 @@ from splitbrain.harness.images.archives import ARCHITECTURE
 
 Entry = tuple[tarfile.TarInfo, bytes]
 
+_LOADER_CACHE = Path("/etc/ld.so.cache")
+"""Locates libraries outside the loader's default directories. It is missing if `ldconfig` has never run."""
+
 
 def entry(name: str, content: bytes | str = b"", **attributes: Any) -> Entry:
     """Returns a regular file, or another kind of entry if `attributes` has a `type`."""
@@ -56,7 +59,8 @@ def programs(*names: str) -> bytes:
     paths = [str(shutil.which(name)) for name in names]
     needed = subprocess.run(["ldd", *paths], capture_output=True, text=True, check=False).stdout
     libraries = sorted(set(re.findall(r"(/\S+) \(0x", needed)))
-    libraries.append("/etc/ld.so.cache")  # locates those outside the loader's default directories
+    if _LOADER_CACHE.exists():
+        libraries.append(str(_LOADER_CACHE))
     return layer(
         [
             directory("tmp", mode=0o1777),
