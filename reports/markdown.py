@@ -5,11 +5,16 @@ that would end a table cell are escaped.
 """
 
 import re
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
 
+from splitbrain.harness.basics.outline import Block, Detail, Outline, Row, Section, Span, Table, Text, spans, words
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.documents.gate import CaseDocument, EntryDocument, GateDocument, Objection, ViolationDocument
 from splitbrain.harness.gate import wording
 from splitbrain.harness.history.events import Property
+from splitbrain.reports.outline import AddressOf, no_address
 from splitbrain.reports.sentences import worded
 from splitbrain.reports.text import clean
 
@@ -52,6 +57,59 @@ def markdown(answer: GateDocument) -> str:
     if missed := [str(Property(one["kind"], one["message"], one["location"])) for one in answer.get("never_hit", ())]:
         lines += ["### Never hit, or never succeeded", "", *fenced(missed), ""]
     return bounded(printable("\n".join(lines), keep="\n\t"), SUMMARY_BYTES_MAX)
+
+
+def drawn(outline: Outline, address_of: AddressOf = no_address, level: Detail = Detail.VERBOSE) -> str:
+    """Returns an outline as Markdown."""
+    shown, writer = outline.at(level), _Writer(address_of)
+    mark = f"{_MARKS[shown.verdict]} {shown.verdict}: " if shown.verdict else ""
+    opening = [f"## {mark}{writer.text(shown.headline)}", writer.text(shown.lead)]
+    return printable("\n\n".join(filter(None, [*opening, *writer.blocks(shown.blocks, 3)])), keep="\n\t") + "\n"
+
+
+class _Writer(NamedTuple):
+    address_of: AddressOf
+
+    def blocks(self, blocks: Sequence[Block], level: int) -> Iterator[str]:
+        for is_row, group in groupby(blocks, lambda block: isinstance(block, Row)):
+            if is_row:
+                yield self._rows([row for row in group if isinstance(row, Row)])
+            else:
+                yield from (part for block in group for part in self._block(block, level))
+
+    def _block(self, block: Block, level: int) -> Iterator[str]:
+        match block:
+            case Table():
+                headings = [escaped(heading) for heading in block.headings]
+                lines = [headings, ["---"] * len(headings), *([self.text(cell) for cell in row] for row in block.rows)]
+                yield "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
+            case Section():
+                yield f"{'#' * level} {self.text(block.title)}" if block.title else ""
+                yield self.text(block.caption)
+                yield from self.blocks(block.blocks, level + bool(block.title))
+
+    def _rows(self, rows: Sequence[Row]) -> str:
+        """A story, a quotation and a command need their alignment and their exact characters."""
+        if any(row.is_copied or row.kind != "prose" for row in rows):
+            return "\n".join(fenced(list(map(str, rows))))
+        labels = (f"{escaped(row.label)}: " if row.label else "" for row in rows)
+        return "\n".join(f"- {label}{self.text(row.text)}" for label, row in zip(labels, rows, strict=True))
+
+    def text(self, text: Text) -> str:
+        return "".join(map(self._span, spans(text))).strip()
+
+    def _span(self, span: Span) -> str:
+        if span.tone == "verdict":
+            return f"{_MARKS[span.text]} {span.text}"
+        link, text = span.link, _code(span.text) if span.tone == "code" else escaped(words(span))
+        if link and link.run and (address := self.address_of(link.run, link.smallest)):
+            return f"[{text}]({address}{link.place and '#'}{link.place})"
+        return escaped(link.if_gone) if link and link.run is not None and link.if_gone is not None else text
+
+
+def escaped(text: str) -> str:
+    """Escapes Markdown, HTML and GitHub's mentions. A line may begin with the text, so it must not begin a list."""
+    return re.sub(r"[\\`*_{}\[\]<>#!|~&@]|^[-+]|(?<=\d)[.)](?= )", r"\\\g<0>", _flat(text))
 
 
 def bounded(text: str, bytes_max: int) -> str:

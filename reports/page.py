@@ -17,6 +17,7 @@ from jinja2.bccache import Bucket, BytecodeCache, FileSystemBytecodeCache
 from markupsafe import Markup
 
 from splitbrain.harness.basics import files
+from splitbrain.harness.basics.outline import Detail, words
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.explaining.finding import plain
 from splitbrain.harness.timeline.entries import printed_type
@@ -89,7 +90,8 @@ def environment() -> Environment:
     made.filters["plain"] = plain
     made.filters["printed"] = printed_checker_name
     made.filters["printed_type"] = printed_type
-    made.globals.update(anchor=anchor, violation_address=violation_address)
+    made.filters["words"] = words
+    made.globals.update(PAGE=Detail.PAGE, anchor=anchor, violation_address=violation_address)
     made.tests["tall"] = is_tall
     return made
 

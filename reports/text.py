@@ -162,9 +162,21 @@ def anchor(kind: str, label: str) -> str:
     return quote("-".join([kind, *label.lower().split()]), safe="", errors="replace")
 
 
-FILTERS: dict[str, Callable[..., str]] = {  # type: ignore[explicit-any]  # their parameters differ
+def capitalized(text: str) -> str:
+    """Unlike `str.capitalize`, it leaves the other letters alone."""
+    return text[:1].upper() + text[1:]
+
+
+def code_spans(text: str) -> list[str]:
+    """Splits a text at pairs of backticks. Every second part was between them."""
+    return re.split("`([^`]+)`", text)
+
+
+FILTERS: dict[str, Callable[..., object]] = {  # type: ignore[explicit-any]  # their parameters differ
     "show": show,
     "brief": brief,
+    "capitalized": capitalized,
+    "code_spans": code_spans,
     "seconds": seconds,
     "duration": duration,
     "percent": percent,

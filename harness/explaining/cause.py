@@ -5,12 +5,12 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
 
+from splitbrain.harness.basics.outline import Row
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.text import name_list, printable
 from splitbrain.harness.contracts.abilities import CLIENTS, NOISE, SPLITS, STAGGER, STALLS, Place, Series
-from splitbrain.harness.documents.run import Cause, Delay, FailingShare, Finding, Standing, StoryStep
+from splitbrain.harness.documents.run import Cause, Delay, FailingShare, Finding, Standing
 from splitbrain.harness.explaining.records import faults_in_words, joined
 from splitbrain.harness.history.events import markers
 from splitbrain.harness.history.faults import FaultSpan, family_of
@@ -212,22 +212,6 @@ _QUOTED_MAX = 5
 _FRAME = re.compile(r"\s*(?:[\^~}]+$|at \S|File \"|/\S+:\d+|Traceback |goroutine \d|Node\.js v|node:internal)")
 
 
-class Row(NamedTuple):
-    """A line of text. If it is too long, `text` continues below itself, and not below `head`."""
-
-    head: str
-    text: str
-    is_copied: bool = False
-    """Whether it is a path or a command, which must stay on one line."""
-
-    @classmethod
-    def labelled(cls, label: str, text: str, *, is_copied: bool = False) -> Row:
-        return cls(f"{label and label + ':':7} ", text, is_copied)
-
-    def __str__(self) -> str:
-        return printable(self.head + self.text)
-
-
 def finding_lines(finding: Finding, witness: Sequence[str] = ()) -> list[str]:
     """Returns the whole finding, without control characters. `witness` has the operations of its proof."""
     operations = [line for line in witness if line not in (*finding["quoted"], *finding.get("requests", ()))]
@@ -239,8 +223,9 @@ def finding_rows(finding: Finding) -> Iterator[Row]:
     """Yields what follows the headline, beginning with the cause and the steps."""
     if finding["conclusion"]:
         yield Row("", finding["conclusion"])
-    yield from map(_step_row, finding["story"])
-    yield from (Row("  | ", line) for line in (*abridged(finding["quoted"]), *finding.get("requests", ())))
+    for step in finding["story"]:
+        yield Row.step(seconds(step["time_ns"]), step["sentence"], is_trouble=step["is_trouble"])
+    yield from map(Row.quoted, (*abridged(finding["quoted"]), *finding.get("requests", ())))
     yield from (Row.labelled("wait", sentence) for sentence in finding["waits"])
     if "refused" in finding:
         yield Row.labelled("limits", finding["refused"])
@@ -270,10 +255,6 @@ def anomaly_name(anomaly: str, finding: Finding) -> str:
 
 def next_rows(finding: Finding) -> list[Row]:
     return [Row.labelled("next", finding["next"], is_copied=True)] if finding["next"] else []
-
-
-def _step_row(step: StoryStep) -> Row:
-    return Row(f"{seconds(step['time_ns']):>9}  {'✗' if step['is_trouble'] else ' '} ", step["sentence"])
 
 
 def abridged(quoted: Sequence[str]) -> list[str]:

@@ -8,13 +8,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.basics import process
+from splitbrain.harness.basics.outline import Row, words
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.process import termination_as_interrupt
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining import cause
-from splitbrain.harness.explaining.cause import Row
 from splitbrain.harness.explaining.runs import explain, with_finding
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
@@ -80,7 +80,7 @@ def show_explanation(explanation: Explanation, folder: RunFolder, failure: Known
 
 def print_rows(out: Console, rows: Iterable[Row]) -> None:
     for row in rows:
-        print_row(out, f"  {show.plain(row.head)}", show.plain(row.text), is_copied=row.is_copied)
+        print_row(out, f"  {show.plain(row.head)}", show.plain(words(row.text)), is_copied=row.is_copied)
 
 
 def _about_run(outcome: Outcome, finding: Finding) -> Iterator[Row]:

@@ -13,6 +13,8 @@ from rich.markup import escape
 from rich.table import Table
 from rich.text import Text
 
+from splitbrain.harness.basics import outline
+from splitbrain.harness.basics.outline import Block, Detail, Outline, Row, Section, Span, spans
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.basics.verdict import Verdict
@@ -85,6 +87,82 @@ def _truncated(whole: str) -> str:
         left_out = len(whole) - SHOWN_MAX
         whole = f"{whole[: SHOWN_MAX - TAIL]} ... {left_out:,} characters left out ... {whole[-TAIL:]}"
     return whole
+
+
+# Draws an outline.
+
+_TONES = {"strong": "bold", "quiet": "dim", "note": "dim", "good": "green", "bad": "red"}
+
+_INDENT = "  "
+
+_UNWRAPPED_COLUMNS = 100_000
+"""The width of a table in a file or a pipe, where each row should be one line."""
+
+
+def draw(whole: Outline, *, verbose: bool = False) -> None:
+    """Prints an outline: its verdict and its headline on the first line, and then its blocks."""
+    out, shown = console(), whole.at(Detail.VERBOSE if verbose else Detail.BRIEF)
+    totals = f" ({_markup(shown.lead)})" if shown.lead else ""
+    print_row(out, shown.verdict and f"{verdict(shown.verdict)}  ", f"[bold]{_markup(shown.headline)}[/]{totals}")
+    for place, block in enumerate(shown.blocks):
+        if isinstance(block, Section) and (place or block.title):
+            out.print()
+        _draw(out, block)
+
+
+def _draw(out: Console, block: Block) -> None:
+    match block:
+        case Row():
+            print_row(out, _INDENT + plain(block.head), _markup(block.text), is_copied=block.is_copied)
+        case outline.Table(is_list=True):
+            _draw_list(out, block)
+        case outline.Table():
+            _draw_table(out, block)
+        case Section():
+            if block.title:
+                out.print(f"[bold]{_markup(block.title)}[/]" + (f": {_markup(block.caption)}" if block.caption else ""))
+            for place, inner in enumerate(block.blocks):
+                if place and isinstance(inner, Section) and inner.title:
+                    out.print()
+                _draw(out, inner)
+
+
+def _draw_table(out: Console, drawn: outline.Table) -> None:
+    made = table(*map(plain, drawn.headings))
+    for row in drawn.rows:
+        made.add_row(*map(_markup, row))
+    width = out.width - len(_INDENT) if out.is_terminal else _UNWRAPPED_COLUMNS
+    for segments in out.render_lines(made, out.options.update_width(width), pad=False):
+        line = Text.assemble(_INDENT, *((segment.text, segment.style or "") for segment in segments))
+        line.rstrip()
+        out.print(line)
+
+
+def _draw_list(out: Console, drawn: outline.Table) -> None:
+    """Aligns the cells, but wraps each row as one line, because a table of sentences is unreadable at 80 columns."""
+    rows = [[_markup(cell) for cell in row] for row in drawn.rows]
+    widths = [max(map(_width, column)) for column in zip(*rows, strict=True)]
+    for *cells, last in rows:
+        padded = [cell + " " * (width + _GAP - _width(cell)) for cell, width in zip(cells, widths, strict=False)]
+        print_row(out, _INDENT + "".join(padded[:1]), "".join(padded[1:]) + last)
+
+
+def _width(markup: str) -> int:
+    return Text.from_markup(markup, emoji=False).cell_len
+
+
+def _markup(text: outline.Text) -> str:
+    return "".join(map(_span_markup, spans(text)))
+
+
+def _span_markup(span: Span) -> str:
+    if span.tone == "verdict":
+        return verdict(span.text)
+    escaped = plain(outline.words(span), has_lines=span.tone == "log")
+    return f"[{_TONES.get(span.tone, 'none')}]{escaped}[/]"  # the tags keep two spans from forming markup together
+
+
+# The result of a single run.
 
 
 def outcome(result: Outcome, *, without_faults: str = "", verbose: bool = False) -> None:
