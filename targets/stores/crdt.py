@@ -1,4 +1,4 @@
-"""Replicated data types (CRDTs): always available sets, counters and lists that merge concurrent updates.
+"""Replicated data types (CRDTs): always available, causally ordered, and concurrent updates are merged.
 
 The server is implemented in `targets.stores.servers.crdt`.
 """
@@ -11,7 +11,7 @@ from splitbrain.targets.toy import Planted, Toy
 
 
 def crdt(*, batch_ms: float = 5, gossip_ms: float = 200, bug: str | None = None) -> Toy:
-    """Replicated data types (CRDTs): always available sets, counters and lists that merge concurrent updates.
+    """Replicated data types (CRDTs): always available, causally ordered, and concurrent updates are merged.
 
     Args:
         batch_ms: how long a server collects changes before it sends them together, in milliseconds.
@@ -33,10 +33,13 @@ def crdt(*, batch_ms: float = 5, gossip_ms: float = 200, bug: str | None = None)
     ).with_bug(bug)
 
 
-WORKLOADS = ("set", "counter", "broadcast", "chat", "cart", "register")
-"""The workloads that test the store's data types: sequences, a PN-counter, an observed-remove set and a register.
+WORKLOADS = (
+    *("set", "counter", "broadcast", "chat", "cart", "register"),
+    *("bank", "checkout", "timeline", "catalog", "dns"),
+)
+"""The workloads that fit the store's data types: sequences, a PN-counter, an observed-remove set and a register.
 
-Only the register loses concurrent writes.
+Only the register loses concurrent writes. No merge keeps `bank` from overdrawing, or `checkout` from overselling.
 """
 
 SERVED_UNDER = ("partition", "clock", "packet")
@@ -45,15 +48,24 @@ SERVED_UNDER = ("partition", "clock", "packet")
 CLAIMS: tuple[Claim, ...] = (
     promise("crdt-converges", {"converges": {"within": 5}}, *FAULTS),
     promise("crdt-counter-counts", "counter-final", *FAULTS, workload="counter"),
-    promise("crdt-counter-converges", {"converges": {"within": 5}}, *FAULTS, workload="counter"),
     promise("crdt-set-keeps", "set-final", *FAULTS, workload="set"),
-    promise("crdt-set-converges", {"converges": {"within": 5}}, *FAULTS, workload="set"),
     promise("crdt-broadcast-keeps", "set-final", *FAULTS, workload="broadcast"),
-    promise("crdt-broadcast-converges", {"converges": {"within": 5}}, *FAULTS, workload="broadcast"),
     promise("crdt-chat-keeps", "no_lost_message", *FAULTS, workload="chat"),
-    promise("crdt-chat-converges", {"converges": {"within": 5}}, *FAULTS, workload="chat"),
+    promise("crdt-chat-causal", "causal_order", *FAULTS, workload="chat"),
     promise("crdt-cart-keeps", "cart", *FAULTS, workload="cart"),
-    promise("crdt-cart-converges", {"converges": {"within": 5}}, *FAULTS, workload="cart"),
+    promise("crdt-bank-keeps-total", {"bank": {"negative_balances": True}}, *FAULTS, workload="bank"),
+    promise("crdt-checkout-keeps", "no_lost_order", *FAULTS, workload="checkout"),
+    promise("crdt-timeline-keeps", "no_lost_post", *FAULTS, workload="timeline"),
+    promise("crdt-own-posts-seen", "own_posts_seen", *FAULTS, workload="timeline"),
+    promise("crdt-posts-in-order", "posts_in_order", *(one for one in FAULTS if one != "clock"), workload="timeline"),
+    promise("crdt-catalog-causal", "causal", *FAULTS, workload="catalog"),
+    promise("crdt-dns-loses-nothing", {"lost_writes": 0}, *FAULTS, workload="dns"),
+    promise("crdt-dns-never-goes-back", "monotonic-reads", *FAULTS, workload="dns"),
+    *(
+        promise(f"crdt-{workload}-converges", {"converges": {"within": 5}}, *FAULTS, workload=workload)
+        for workload in WORKLOADS
+        if workload != "register"
+    ),
     *(
         promise(f"crdt-{workload}-available", {"availability": {"min": 0.99}}, *SERVED_UNDER, workload=workload)
         for workload in WORKLOADS
@@ -71,7 +83,12 @@ TRIALS = (
     trial("counter", LOSSES, {"keys": 5, "rate": 60}, settle="4s"),
     trial("cart", CRASHES, {"keys": 5, "rate": 60}, settle="4s"),
     trial("cart", NETWORK, {"keys": 5, "rate": 60}, settle="4s"),
-    *in_turn(*(trial(workload, LOSSES, {"rate": 60}, settle="4s") for workload in ("set", "broadcast", "chat"))),
+    *in_turn(
+        *(
+            trial(workload, LOSSES, {"rate": 60}, settle="4s")
+            for workload in ("set", "broadcast", "chat", "bank", "checkout", "timeline", "catalog", "dns")
+        )
+    ),
 )
 
 BUGS = (

@@ -1,11 +1,10 @@
-"""Anti-entropy for the leaderless stores: by comparing checksums (`Epidemic`), or by pushing keys (`Gossip`)."""
+"""Anti-entropy for the leaderless stores: by comparing digests (`Epidemic`), or by pushing keys (`Gossip`)."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from hashlib import blake2b
-from json import dumps
 from random import Random
 from typing import Any
 
@@ -79,9 +78,8 @@ def _hash(text: str) -> int:
 # despite lost messages (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", PODC 1987):
 #
 # - *Replication* broadcasts each change once, without acknowledgement.
-# - *Anti-entropy* repairs losses. Each server periodically compares checksums of record groups with one peer, and the
-# two
-#   exchange the groups that differ. Unlike with `Gossip`, traffic grows with the differences, not the data size.
+# - *Anti-entropy* repairs losses. Each server periodically sends a digest of its state to one peer, which replies with
+#   what differs. Unlike with `Gossip`, traffic grows with the differences, not the data size.
 #
 # New records are appended to a journal, which is compacted to the current records.
 
@@ -94,9 +92,7 @@ class Epidemic(Node):
 
     def __init__(self, host: Host, *, batch_ms: float, gossip_ms: int) -> None:
         super().__init__(host)
-        self.held = Groups()
-        """The records that this server persists and replicates. A subclass's `take` method adds records to this set."""
-        self._journal = Journal(host.disk, "records.log", self.held.records)
+        self._journal = Journal(host.disk, "records.log", self.records)
         self._batch_s = batch_ms / 1000
         self._gossip_ns = gossip_ms * 1_000_000
         self._outbox: list[Record] = []
@@ -109,6 +105,14 @@ class Epidemic(Node):
 
     def take(self, record: Record) -> bool:
         """Merges `record` into the local state, and returns whether the state changed."""
+        raise NotImplementedError
+
+    def records(self) -> Iterable[Record]:
+        """Returns records from which `take` restores the whole state."""
+        raise NotImplementedError
+
+    def digest(self) -> Body:
+        """Returns a summary of the state, which a peer's `on_digest` compares with its own."""
         raise NotImplementedError
 
     def change(self, record: Record) -> None:
@@ -129,19 +133,10 @@ class Epidemic(Node):
             self.send(peer, {"type": "records", "records": outbox})
 
     def on_records(self, source: str, body: Body) -> None:
-        """Merges records from another server.
-
-        The message may list `groups` whose checksums differ. This server then replies with the records from those
-        groups that the sender lacks.
-        """
+        """Merges records from another server."""
         for record in body["records"]:
             if self.take(record):
                 self._journal.append(record)  # no sync: anti-entropy resends a record lost in a crash
-        if groups := body.get("groups"):
-            theirs = {dumps(record) for record in body["records"]}
-            ours = [record for record in self.held.of(groups) if dumps(record) not in theirs]
-            if ours:
-                self.send(source, {"type": "records", "records": ours})
 
     def _gossip_later(self) -> None:
         pause_ns = self._gossip_ns // 2 + self.random.randrange(self._gossip_ns)
@@ -151,8 +146,32 @@ class Epidemic(Node):
         if not self._journal.clean:
             self.spawn(self._journal.sync())
         if self.peers:
-            self.send(self.random.choice(self.peers), {"type": "digest", "sums": self.held.sums})
+            self.send(self.random.choice(self.peers), {"type": "digest", **self.digest()})
         self._gossip_later()
+
+
+class Checksummed(Epidemic):
+    """A server whose records are independent of each other. Two servers exchange the groups whose checksums differ."""
+
+    def __init__(self, host: Host, *, batch_ms: float, gossip_ms: int) -> None:
+        super().__init__(host, batch_ms=batch_ms, gossip_ms=gossip_ms)
+        self.held = Groups()
+        """The records that this server persists and replicates. A subclass's `take` method adds records to this set."""
+
+    def records(self) -> Iterable[Record]:
+        return self.held.records()
+
+    def digest(self) -> Body:
+        return {"sums": self.held.sums}
+
+    def on_records(self, source: str, body: Body) -> None:
+        """Merges records. If the message lists `groups`, replies with their records that the sender lacks."""
+        super().on_records(source, body)
+        if groups := body.get("groups"):
+            theirs = {json.dumps(record) for record in body["records"]}
+            ours = [record for record in self.held.of(groups) if json.dumps(record) not in theirs]
+            if ours:
+                self.send(source, {"type": "records", "records": ours})
 
     def on_digest(self, source: str, body: Body) -> None:
         """Compares a peer's checksums with this server's, and sends the peer each group of records that differs."""
@@ -165,7 +184,7 @@ class Epidemic(Node):
 #
 # The sender cycles through its keys in batches, and the receiver merges them. Order does not matter, and a lost batch
 # is resent in the next cycle (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", PODC 1987).
-# Unlike `Epidemic`, this class compares no checksums, so traffic grows with the data size. That suits thousands of
+# Unlike `Epidemic`, this class compares no digests, so traffic grows with the data size. That suits thousands of
 # keys, but not millions.
 
 KEYS_MAX = 100

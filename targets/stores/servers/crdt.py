@@ -5,14 +5,17 @@ counters, sets, sequences and registers. Two versions of a value are joined, ins
 Concurrent additions therefore both count, and a removed element stays removed. This gives strong eventual
 consistency: servers that have received the same updates agree, without coordination.
 
-The store guarantees nothing that requires coordination. Reads can be stale. A counter can fall below zero although
-every client checked the value first. The first element of a sequence can be popped twice. A register holds a single
-value, so one of two concurrent writes is lost.
+The store guarantees nothing that requires coordination. Reads can be stale. A condition is checked on one server's
+copy, so two servers can spend the same money or sell the same stock. The first element of a sequence can be popped
+twice. A register holds a single value, so one of two concurrent writes is lost.
 
-- *An update is durable on the accepting server before the client gets a response.* Other servers may receive the update
-  earlier. If the accepting server crashes in between, it gets the update back from those servers, under the replica
-  name that it used before the crash.
-- *Replication and anti-entropy* work as in `Epidemic`: changed entries are broadcast once and compared later.
+- *Delivery is causal and atomic*, as in Cure (Akkoorath et al., ICDCS 2016). A server applies all changes of a
+  transaction at once, and only after everything that the transaction's server had applied. No reader sees half of a
+  transfer, or an answer without its question.
+- *Whatever a response shows is durable on the responding server.* Other servers may receive an update earlier. If the
+  accepting server crashes in between, it gets the update back from them, under the replica name that it used before.
+- *Replication and anti-entropy* work as in `Epidemic`, and the digest is a version vector. A server that has fallen
+  behind gets all that it lacks in one message, because a part could hold an effect without its cause.
 - *Tombstones* of set and sequence elements are never collected. A tombstone may be deleted only when every server has a
   copy, including servers that are down or isolated, and no message about the element is in flight. A single unreachable
   server would block collection. Sets and sequences therefore grow with every update.
@@ -21,13 +24,14 @@ value, so one of two concurrent writes is lost.
 from __future__ import annotations
 
 import json
+from collections import ChainMap
+from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 
 from splitbrain.harness.node import Body, Host, RpcError
-from splitbrain.harness.node.errors import MALFORMED_REQUEST, NOT_SUPPORTED, PRECONDITION_FAILED
+from splitbrain.harness.node.errors import MALFORMED_REQUEST
 from splitbrain.targets.stores.servers.anti_entropy import Epidemic, Record
-from splitbrain.targets.stores.servers.journal import count_boot
-from splitbrain.targets.stores.servers.state_machine import Step, field, key_of, steps_of
+from splitbrain.targets.stores.servers.state_machine import Key, Step, field, key_of, steps_of, transact
 
 # Replicated data types. Each type stores a map of entries, and defines how to join two versions of an entry.
 #
@@ -37,16 +41,15 @@ from splitbrain.targets.stores.servers.state_machine import Step, field, key_of,
 # sends only the entries that it modified (Almeida, Shoker, Baquero, "Delta State Replicated Data Types", JPDC 2018). A
 # server can also compare and repair entries without interpreting them.
 #
-# The cost is space. A counter gains an entry for each server after each restart. A removed element leaves a permanent
-# tombstone. Deleting a tombstone would be safe only if every server had a copy and no delayed message could restore the
-# element.
+# The cost is space. A counter gains an entry for each server after each restart, and a removed element leaves a
+# permanent tombstone.
 #
 # The argument `replica` names a server, and changes at every restart. Otherwise a server could reuse a number that it
-# had sent but not persisted before a crash. The argument `stamp` is a logical timestamp, greater than every stamp that
-# the server has seen.
+# had sent but not persisted before a crash. The argument `stamp` comes from a hybrid logical clock: it is the
+# wall-clock time, but greater than every stamp that the server has seen.
 
 Entry = list[Any]
-Entries = dict[str, Entry]
+Entries = Mapping[str, Entry]
 
 
 class Type(Protocol):
@@ -56,8 +59,8 @@ class Type(Protocol):
 
     def value(self, entries: Entries) -> Any: ...
 
-    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> tuple[Any, Entries]:
-        """Evaluates one transaction step, and returns the result and the changed entries. Does not modify `entries`."""
+    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> Entries:
+        """Returns the entries that one transaction step changes."""
         ...
 
 
@@ -71,23 +74,22 @@ class Counter:
         total: int = sum(plus - minus for plus, minus in entries.values())
         return total
 
-    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> tuple[Any, Entries]:
+    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> Entries:
         plus, minus = entries.get(replica, [0, 0])
-        changed = {replica: [plus + max(argument, 0), minus + max(-argument, 0)]}
-        return self.value(entries) + argument, changed
+        return {replica: [plus + max(argument, 0), minus + max(-argument, 0)]}
 
 
 class Register:
-    """A last-writer-wins register, stored as a single entry `[time, replica, value]`."""
+    """A last-writer-wins register, stored as a single entry `[stamp, replica, value]`."""
 
     def join(self, mine: Entry, theirs: Entry) -> Entry:
-        return max(mine, theirs, key=lambda entry: (entry[0], entry[1], json.dumps(entry[2], sort_keys=True)))
+        return max(mine, theirs, key=lambda entry: entry[:2])
 
     def value(self, entries: Entries) -> Any:
-        return entries[""][2] if entries else None
+        return entries[""][2]
 
-    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> tuple[Any, Entries]:
-        return argument, {"": [stamp, replica, argument]}
+    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> Entries:
+        return {"": [stamp, replica, argument]}
 
 
 class Set:
@@ -104,72 +106,53 @@ class Set:
         there = {json.dumps(element): element for element, removed in entries.values() if not removed}
         return [there[text] for text in sorted(there)]
 
-    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> tuple[Any, Entries]:
+    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> Entries:
         if what == "put":
-            return argument, {f"{stamp}.{replica}": [argument, False]}
-        gone = {
-            tag: [element, True] for tag, (element, removed) in entries.items() if element == argument and not removed
-        }
-        return bool(gone), gone
+            return {_tag(stamp, replica): [argument, False]}
+        return {tag: [argument, True] for tag, entry in entries.items() if entry == [argument, False]}
 
 
-class Sequence:
-    """A replicated growable array (Roh et al., "Replicated abstract data types", JPDC 2011).
+class Sequence(Set):
+    """A list in the order of its elements' stamps, like a Cassandra partition that is clustered by `timeuuid`.
 
-    Each element is an entry `[stamp, predecessor, value, removed]`. Among elements with the same predecessor, the
-    newest comes first.
+    An element follows all those that its server had seen. While the clocks are right, it also follows all others that
+    were appended earlier.
     """
 
-    def join(self, mine: Entry, theirs: Entry) -> Entry:
-        return [*mine[:3], mine[3] or theirs[3]]
-
     def value(self, entries: Entries) -> list[Any]:
-        return [entries[name][2] for name in self._visible(entries)]
+        return [entries[tag][0] for tag in self._present(entries)]
 
-    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> tuple[Any, Entries]:
-        there = self._visible(entries)
-        if what == "pop":
-            return (entries[there[0]][2], {there[0]: [*entries[there[0]][:3], True]}) if there else (None, {})
-        place, element = (len(there), argument) if what == "append" else argument
-        behind = there[place - 1] if place else ""
-        return element, {f"{stamp}.{replica}": [stamp, behind, element, False]}
+    def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> Entries:
+        if what == "append":
+            return {_tag(stamp, replica): [argument, False]}
+        return {tag: [entries[tag][0], True] for tag in self._present(entries)[:1]}
 
-    def _visible(self, entries: Entries) -> list[str]:
-        """Returns the IDs of the sequence's visible elements, in order.
+    def _present(self, entries: Entries) -> list[str]:
+        return sorted(tag for tag, (_, removed) in entries.items() if not removed)
 
-        An element is hidden if it was removed, or if its predecessor has not arrived yet.
-        """
-        behind: dict[str, list[str]] = {}
-        for name in sorted(entries, key=lambda name: (entries[name][0], name)):
-            behind.setdefault(entries[name][1], []).append(name)
-        found: list[str] = []
-        waiting = list(behind.get("", ()))
-        while waiting:
-            name = waiting.pop()
-            if not entries[name][3]:
-                found.append(name)
-            waiting += behind.get(name, ())
-        return found
+
+def _tag(stamp: int, replica: str) -> str:
+    """Returns a unique name for an element. The padding makes tags sort by their stamps."""
+    return f"{stamp:020}.{replica}"
 
 
 TYPES: dict[str, Type] = {"counter": Counter(), "register": Register(), "set": Set(), "sequence": Sequence()}
 
-STEPS = {
-    "w": "register",
-    "add": "counter",
-    "put": "set",
-    "drop": "set",
-    "append": "sequence",
-    "insert": "sequence",
-    "pop": "sequence",
-}
-"""A map from each kind of transaction step to the data type that the step changes.
+STEPS = {"w": "register", "add": "counter", "put": "set", "drop": "set", "append": "sequence", "pop": "sequence"}
+"""A map from each kind of transaction step that changes a value to the value's data type."""
 
-An insertion has the form `["insert", key, [place, value]]`.
+Vector = dict[str, int]
+"""A version vector. It stands for all transactions of each replica up to the given stamp."""
+
+Change = list[Any]
+"""An entry, and the transaction that wrote it: `[key, data type, entry's name, entry, replica, stamp]`.
+
+The unit of replication is a delta, `[needs, brings, changes]`. A server that has applied the vector `needs` may apply
+the changes, and has then applied the vector `brings` too.
 """
 
-
-Key = str | int
+WAITING_MAX = 200
+"""Maximum number of deltas that wait for their causes. Anti-entropy makes up for those that are dropped."""
 
 
 class Crdt(Epidemic):
@@ -177,117 +160,113 @@ class Crdt(Epidemic):
 
     def __init__(self, host: Host, *, batch_ms: float = 5, gossip_ms: int = 200) -> None:
         super().__init__(host, batch_ms=batch_ms, gossip_ms=gossip_ms)
-        self._values: dict[Key, dict[str, Entries]] = {}
-        self._stamp = 0
-        self._replica = self.name
-
-    async def start(self) -> None:
-        self._replica = f"{self.name}.{await count_boot(self.disk)}"
-        await super().start()
+        self._replica = f"{self.name}.{self.random.getrandbits(48):x}"
+        self._values: dict[Key, dict[str, dict[str, Entry]]] = {}
+        self._latest: dict[tuple[Key, str, str], Change] = {}
+        self._applied: Vector = {}
+        self._waiting: list[Record] = []
 
     # Requests ---------------------------------------------------------------------------------------------------------
 
-    def on_read(self, source: str, body: Body) -> Body:
-        return {"type": "read_ok", "value": self._value(key_of(body))}
+    async def on_read(self, source: str, body: Body) -> Body:
+        [value] = await self._transact([["r", key_of(body), None]])
+        return {"type": "read_ok", "value": value}
 
     async def on_write(self, source: str, body: Body) -> Body:
         await self._transact([["w", key_of(body), field(body, "value")]])
         return {"type": "write_ok"}
 
     async def on_cas(self, source: str, body: Body) -> Body:
-        """Executes a compare-and-set on this server's copy only. Both sides of a partition can therefore succeed."""
-        key, expected, value = key_of(body), field(body, "from"), field(body, "to")
-        current = self._value(key)
-        if current != expected:
-            text = f"expected {expected!r:.80}, found {current!r:.80}"
-            raise RpcError(PRECONDITION_FAILED, text, current=current)
-        await self._transact([["w", key, value]])
+        await self._transact([["is", key_of(body), field(body, "from")], ["w", key_of(body), field(body, "to")]])
         return {"type": "cas_ok"}
 
     async def on_txn(self, source: str, body: Body) -> Body:
-        """Executes a transaction atomically on this server. Other servers receive its changes entry by entry."""
         return {"type": "txn_ok", "results": await self._transact(steps_of(body))}
 
     def on_status(self, source: str, body: Body) -> Body:
         return {"type": "status_ok", "role": "peer", "keys": len(self._values)}
 
-    def _value(self, key: Key) -> Any:
-        """Returns the value of `key`.
+    def _kind(self, key: Key) -> str | None:
+        """Returns the data type of `key`. If concurrent updates gave it several, all servers pick the same one."""
+        return min(self._values.get(key, ()), default=None)
 
-        Concurrent updates may have created the key with different data types. All servers then pick the same type.
-        """
-        held = self._values.get(key, {})
-        return next((TYPES[kind].value(held[kind]) for kind in TYPES if kind in held), None)
+    def _value(self, key: Key) -> Any:
+        kind = self._kind(key)
+        return None if kind is None else TYPES[kind].value(self._values[key][kind])
 
     async def _transact(self, steps: list[Step]) -> list[Any]:
-        self._refuse(steps)
-        results = [self._value(key) if what == "r" else self._step(what, key, it) for what, key, it in steps]
+        """Executes a transaction on this server's copy, so its conditions can hold on both sides of a partition."""
+        results, _ = transact(self._value, steps)
+        if changes := self._changes([step for step in steps if step[0] in STEPS]):
+            *_, replica, stamp = changes[-1]
+            self.change([dict(self._applied), {replica: stamp}, changes])
         await self.harden()
         return results
 
-    def _refuse(self, steps: list[Step]) -> None:
-        """Validates all steps before any step is executed. Raises `RpcError` for an invalid or unsupported step."""
+    def _changes(self, updates: list[Step]) -> list[Change]:
+        """Returns what `updates` change, without applying it. Raises `RpcError` if a key has another data type."""
+        stamp = max([self.clock.wall(), 0, *self._applied.values()])
         kinds: dict[Key, str] = {}
-        for place, (what, key, argument) in enumerate(steps):
-            if what == "r":
-                continue
-            if (kind := STEPS.get(what)) is None:
-                raise RpcError(NOT_SUPPORTED, f"step {place}: no data type does {what!r:.80} without agreement")
-            held = kinds.setdefault(key, next(iter(self._values.get(key, {})), kind))
-            if held != kind:
-                raise RpcError(MALFORMED_REQUEST, f"step {place}: {key!r:.80} is a {held}, not a {kind}")
-            if what == "add" and (isinstance(argument, bool) or not isinstance(argument, int)):
-                raise RpcError(MALFORMED_REQUEST, f"step {place}: a counter adds integers, not {argument!r:.80}")
-            if what == "insert" and not _is_insertion(argument):
-                raise RpcError(MALFORMED_REQUEST, f"step {place}: insert takes [place, value], not {argument!r:.80}")
-
-    def _step(self, what: str, key: Key, argument: Any) -> Any:
-        """Executes one transaction step locally.
-
-        The step gets a logical timestamp that is higher than every timestamp this server has seen, even if the clock
-        was set back.
-        """
-        kind = STEPS[what]
-        entries = self._values.get(key, {}).get(kind, {})
-        self._stamp = max(self.clock.wall(), self._stamp + 1) if kind == "register" else self._stamp + 1
-        result, changed = TYPES[kind].change(entries, self._replica, self._stamp, what, argument)
-        for name, entry in changed.items():
-            self.change([key, kind, name, entry])
-        return result
+        drafts: dict[Key, ChainMap[str, Entry]] = {}
+        for what, key, argument in updates:
+            kind = kinds.setdefault(key, self._kind(key) or STEPS[what])
+            if kind != STEPS[what]:
+                raise RpcError(MALFORMED_REQUEST, f"{key!r:.80} is a {kind}, not a {STEPS[what]}")
+            draft = drafts.setdefault(key, ChainMap({}, self._values.get(key, {}).get(kind, {})))
+            stamp += 1
+            draft.update(TYPES[kind].change(draft, self._replica, stamp, what, argument))
+        return [
+            [key, kinds[key], name, entry, self._replica, stamp]
+            for key, draft in drafts.items()
+            for name, entry in draft.maps[0].items()
+        ]
 
     # Between servers --------------------------------------------------------------------------------------------------
 
+    def on_records(self, source: str, body: Body) -> None:
+        """Applies each delta as soon as this server has applied all that it needs."""
+        self._waiting += body["records"]
+        while ready := [delta for delta in self._waiting if _covers(self._applied, delta[0])]:
+            self._waiting = [delta for delta in self._waiting if not _covers(self._applied, delta[0])]
+            super().on_records(source, {"records": ready})
+        del self._waiting[:-WAITING_MAX]
+
+    def digest(self) -> Body:
+        return {"applied": self._applied}
+
+    def on_digest(self, source: str, body: Body) -> None:
+        if not _covers(body["applied"], self._applied):
+            self.send(source, {"type": "records", "records": [self._since(body["applied"])]})
+
+    def records(self) -> Iterable[Record]:
+        return [self._since({})]
+
+    def _since(self, known: Vector) -> Record:
+        """Returns the delta that brings a server from the vector `known` to this server's state."""
+        changes = [change for change in self._latest.values() if change[5] > known.get(change[4], 0)]
+        return [known, dict(self._applied), changes]
+
     def take(self, record: Record) -> bool:
-        """Merges an entry into the local state, and returns whether that state changed."""
-        key, kind, name, entry = record
-        entries = self._values.setdefault(key, {}).setdefault(kind, {})
-        known = entries.get(name)
-        joined = entry if known is None else self._join(kind, known, entry)
-        if joined == known:
+        """Applies a delta, and returns whether it brought anything new."""
+        _, brings, changes = record
+        if _covers(self._applied, brings):
             return False
-        entries[name] = joined
-        self._stamp = max(self._stamp, _stamp_in(kind, name, joined))
-        self.held.put(record_name(record), [key, kind, name, joined])
+        for key, kind, name, entry, replica, stamp in changes:
+            entries = self._values.setdefault(key, {}).setdefault(kind, {})
+            joined = self._join(kind, entries[name], entry) if name in entries else entry
+            if joined != entries.get(name):
+                entries[name] = joined
+                self._latest[key, kind, name] = [key, kind, name, joined, replica, stamp]
+        for replica, stamp in brings.items():
+            self._applied[replica] = max(stamp, self._applied.get(replica, 0))
         return True
 
     def _join(self, kind: str, mine: Entry, theirs: Entry) -> Entry:
         return TYPES[kind].join(mine, theirs)
 
 
-def record_name(record: Record) -> str:
-    """Returns the ID of a replicated record. All versions of an entry have the same ID."""
-    return json.dumps(record[:3])
-
-
-def _stamp_in(kind: str, name: str, entry: Entry) -> int:
-    """Returns the logical time at which an entry was created. Counters have no timestamps, so their time is 0."""
-    if kind == "set":
-        return int(name.partition(".")[0])
-    return 0 if kind == "counter" else int(entry[0])
-
-
-def _is_insertion(argument: Any) -> bool:
-    return isinstance(argument, list) and len(argument) == 2 and type(argument[0]) is int and argument[0] >= 0
+def _covers(vector: Vector, other: Vector) -> bool:
+    return all(vector.get(replica, 0) >= stamp for replica, stamp in other.items())
 
 
 # Planted bugs for the CRDT store. Each overrides one method.
@@ -336,7 +315,7 @@ class AddsAgain(Crdt):
 class DropsTombstones(Crdt):
     """A server that deletes tombstones before all servers have received them.
 
-    A server that was isolated then restores the removed elements. Real-world example: Cassandra tables repaired less
+    A server that was isolated then keeps the removed elements. Real-world example: Cassandra tables repaired less
     often than `gc_grace_seconds`.
     """
 
@@ -345,9 +324,8 @@ class DropsTombstones(Crdt):
         self.after(GRACE_S, self._sweep)
 
     def _sweep(self) -> None:
-        for record in list(self.held.records()):
-            key, kind, tag, entry = record
+        for key, kind, tag, entry, *_ in list(self._latest.values()):
             if kind == "set" and entry[1]:
-                self.held.drop(record_name(record))
+                del self._latest[key, kind, tag]
                 del self._values[key][kind][tag]
         self.after(GRACE_S, self._sweep)

@@ -20,14 +20,14 @@ from typing import Any
 
 from splitbrain.harness.node import Body, Host, RpcError
 from splitbrain.harness.node.errors import PRECONDITION_FAILED
-from splitbrain.targets.stores.servers.anti_entropy import Epidemic
+from splitbrain.targets.stores.servers.anti_entropy import Checksummed
 from splitbrain.targets.stores.servers.state_machine import field, key_of, steps_of, transact
 
 Version = list[Any]
 """A version of a key: `[key, value, timestamp in ns, name of the server that accepted the write]`."""
 
 
-class MultiLeader(Epidemic):
+class MultiLeader(Checksummed):
     """A server of the multi-leader store. Takes the options of `Epidemic`."""
 
     def __init__(self, host: Host, *, batch_ms: float = 5, gossip_ms: int = 400) -> None:

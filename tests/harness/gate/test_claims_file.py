@@ -68,7 +68,11 @@ MISTAKES = {
     "too many nodes": ("{id: a, target: raft, nodes: 1000, expect: linearizable}", 2, "100"),
     "no runs at all": ("{id: a, target: raft, seeds: 0, expect: linearizable}", 2, "seeds"),
     "certainty": ("{id: a, target: raft, confidence: 1, expect: linearizable}", 2, "confidence"),
-    "a workload the target does not serve": ("{id: a, target: crdt, workload: bank, expect: bank}", 2, "no client"),
+    "a workload the target does not serve": (
+        "{id: a, target: crdt, workload: lock, expect: linearizable}",
+        2,
+        "no client",
+    ),
     "a nemesis named twice": ("{id: a, target: raft, nemeses: [kill, kill], expect: linearizable}", 2, "named twice"),
     "an expectation that is none": ("{id: a, target: raft, expect: 7}", 2, "invalid expectation 7"),
 }
@@ -117,8 +121,8 @@ def test_a_mistake_that_claims_inherit_is_reported_once(tmp_path: Path, defaults
 
 
 def test_a_claim_that_does_not_fit_the_defaults_is_reported_at_the_claim(tmp_path: Path) -> None:
-    with pytest.raises(PlanError, match=r"claims.yaml:3: a: target 'crdt' has no client for workload 'bank'"):
-        cases(tmp_path, "defaults: {workload: bank}\nclaims:\n  - {id: a, target: crdt, expect: bank}\n")
+    with pytest.raises(PlanError, match=r"claims.yaml:3: a: target 'crdt' has no client for workload 'lock'"):
+        cases(tmp_path, "defaults: {workload: lock}\nclaims:\n  - {id: a, target: crdt, expect: linearizable}\n")
 
 
 def test_cases_that_differ_in_options_alone_have_names_that_do(tmp_path: Path) -> None:
