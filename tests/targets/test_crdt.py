@@ -136,7 +136,7 @@ def test_the_claims_about_the_classic_examples_hold(tmp_path: Path, workload: st
 )
 def test_a_limit_is_overrun_and_nothing_else_goes_wrong(tmp_path: Path, workload: str, rule: str, anomaly: str) -> None:
     [claim] = judged(tmp_path, workload, "partition", seed=1, expect=[rule])
-    assert {found.kind for found in claim.anomalies} == {anomaly}
+    assert {found.type for found in claim.anomalies} == {anomaly}
 
 
 def judged(folder: Path, workload: str, families: str, **fields: Any) -> Sequence[ClaimVerdict]:
