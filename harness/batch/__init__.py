@@ -1,5 +1,5 @@
 """What all commands with many runs share: worker processes, budgets, and the results of runs.
 
-Read `judged_run` first, which executes one run in a worker of the `pool`. `failure_identity` says when two runs show
-the same failure, and `evidence` says when runs count towards its fix.
+Read `runner` first, which gives each job (`judged_run`) to a worker of the `pool` or of other `machines`.
+`failure_identity` says when two runs show the same failure, and `evidence` says when runs count towards its fix.
 """

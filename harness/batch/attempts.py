@@ -1,20 +1,17 @@
 # mypy: disallow-any-explicit
-"""Runs plans in parallel to learn which of them show a known failure, for `shrink`, `explain` and `verify`."""
+"""Observes what runs say about a known failure, for the reduction, `shrink`, `explain` and `verify`."""
 
 import logging
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import count
+from functools import partial
 from typing import cast
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.basics.process import process_cpu_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import error_texts
-from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.evidence import (
     OTHER_WAY,
     RunTimes,
@@ -28,26 +25,24 @@ from splitbrain.harness.batch.evidence import (
     objections_of_run,
 )
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, KnownFailure
-from splitbrain.harness.batch.pool import Done, WorkerPool, local_processors
+from splitbrain.harness.batch.judged_run import Job, execute
+from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
+from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import Series
 from splitbrain.harness.explaining.cause import noise_of
 from splitbrain.harness.history.faults import FaultDocument, Status
-from splitbrain.harness.plans.experiment import resolve
+from splitbrain.harness.plans.experiment import Experiment
 from splitbrain.harness.plans.inputs import Inputs
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running.outcome import Outcome
-from splitbrain.harness.running.run import launch, record_and_judge
 
 _log = logging.getLogger("splitbrain")
-
-_AHEAD = 4
-"""How many results per worker may wait for that of an earlier plan."""
 
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """The result of one plan.
+    """What the observer of one run has seen of a known failure.
 
     A run that has neither `failed` in the known way nor `passed` is undecided, and `why` gives the reason. `faults`
     holds the entries of faults.jsonl. `patterns` holds the patterns of its log lines and errors, if they were wanted.
@@ -108,30 +103,48 @@ class Attempt:
         return [span["id"] for span in self.faults if span["status"] != Status.SKIPPED.value]
 
 
+@dataclass(slots=True)
+class _Observer:
+    """Without `failure`, any violation counts as the failure.
+
+    If `others` is given, the run passes only if it is `evidence` of a fix. `others` are the expectations that must hold
+    besides the claims of the target.
+    """
+
+    plan: Plan
+    failure: KnownFailure | None
+    with_patterns: bool
+    others: Sequence[Json] | None
+    experiment: Experiment
+
+    def seen(self, outcome: Outcome) -> Attempt:
+        patterns = error_texts.patterns_of_run(outcome.folder, outcome.history) if self.with_patterns else ()
+        attempt = _attempt(self.plan, outcome)
+        if self.failure:
+            attempt = _with_evidence(attempt, outcome, self.failure, self.others)
+        simulated = outcome.folder.simulated() if self.others is not None else None
+        if simulated and (inputs := Inputs.read(outcome.folder)):
+            attempt = replace(attempt, files=inputs.hashes, calls_hash=simulated["hash"])
+        return replace(attempt, violated=None if attempt.failed else attempt.violated, patterns=frozenset(patterns))
+
+
 def try_plan(
     plan: Plan, failure: KnownFailure | None = None, with_patterns: bool = False, others: Sequence[Json] | None = None
 ) -> Attempt:
-    """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure.
+    """Makes one attempt in this process."""
+    try:
+        return _seen_in(execute(Job(plan, observe=partial(_Observer, plan, failure, with_patterns, others))))
+    except UsageError as problem:
+        return _refused(plan, problem)
 
-    If `others` is given, the run passes only if it is `evidence` of a fix. `others` are the expectations
-    that must hold besides the claims of the target.
-    """
-    began_cpu_s = process_cpu_s()
-    with ExitStack() as stack:
-        try:
-            run = stack.enter_context(launch(resolve(plan)))
-            outcome = record_and_judge(run.experiment, run.folder)
-        except UsageError as problem:  # the plan became too small: more replicas than nodes, or no node to isolate
-            return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
-        patterns = frozenset(error_texts.patterns_of_run(outcome.folder, outcome.history) if with_patterns else ())
-        attempt = _attempt(plan, outcome)
-        if failure:
-            attempt = _with_evidence(attempt, outcome, failure, others)
-        simulated = outcome.folder.simulated() if others is not None else None
-        if simulated and (inputs := Inputs.read(outcome.folder)):
-            attempt = replace(attempt, files=inputs.hashes, calls_hash=simulated["hash"])
-        violated = None if attempt.failed else attempt.violated
-        return replace(attempt, violated=violated, patterns=patterns, cpu_s=process_cpu_s() - began_cpu_s)
+
+def _seen_in(run: JudgedRun) -> Attempt:
+    return replace(cast("Attempt", run.seen), cpu_s=run.cpu_s)
+
+
+def _refused(plan: Plan, problem: UsageError) -> Attempt:
+    """The plan has become too small: it has more replicas than nodes, or no node to isolate."""
+    return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
 
 
 def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
@@ -206,78 +219,39 @@ def jobs_for(plan: Plan, jobs: int | None = None) -> int:
     return 1
 
 
-class Attempts:
-    """A pool of workers that try plans. `begun` receives each plan before it runs.
-
-    Every plan goes through `budget`, which has no limit until the caller replaces it. `unfinished` counts the plans
-    that it has refused or stopped.
-    """
+class Attempts(Runner):
+    """A runner that tries plans for one failure. `begun` receives each plan before it runs."""
 
     def __init__(
         self,
-        workers: WorkerPool,
+        pool: Pool,
         failure: KnownFailure | None,
         begun: Callable[[Plan], object],
         with_patterns: bool,
         others: Sequence[Json] | None = None,
     ) -> None:
-        self.budget = Budget()
-        self.unfinished = 0
-        self._workers = workers
+        super().__init__(pool)
         self._arguments = (failure, with_patterns, others)
         self._begun = begun
-        self._tags = count()
 
     def of(self, plans: Iterable[Plan]) -> Generator[Attempt]:
-        """Yields the result of each plan, in the order of the plans. The caller may stop at any result.
+        """Works like `results`. The error of a job, such as `WorkerDied`, is raised."""
+        for job, run in self.results(map(self._job, plans)):
+            if isinstance(run.error, UsageError):
+                yield _refused(job.plan, run.error)
+            elif run.error:
+                raise run.error
+            else:
+                yield _seen_in(run)
 
-        The order keeps conclusions independent of the number of cores, and of which runs end sooner. An attempt's
-        exception, such as `WorkerDied`, is re-raised. The results end early if the budget has no room for a plan.
-        """
-        workers, waiting = self._workers, iter(plans)
-        started: dict[int, Done | None] = {}
-        upcoming: Plan | None = None
-        has_more = True
-        while has_more or started:
-            while has_more and workers.free and len(started) < _AHEAD * (workers.free + workers.busy):
-                upcoming = upcoming or next(waiting, None)
-                if upcoming is None:
-                    has_more = False
-                elif self.budget.admits(upcoming, workers):
-                    started[self._begin(upcoming)], upcoming = None, None
-                elif workers.busy or started:  # the runs in progress may cost less than expected, or make it needless
-                    break
-                else:
-                    self._give_up(1)
-                    return
-            if started and (done := started[first := next(iter(started))]):
-                if done.is_stopped:
-                    self._give_up(len(started) + (upcoming is not None))
-                    return
-                del started[first]
-                if done.failure is not None:
-                    raise done.failure
-                yield done.result
-            elif started or has_more:  # the workers may still be busy with plans that an earlier caller abandoned
-                ended = list(self.budget.wait(workers))
-                started |= {done.tag: done for done in ended if done.tag in started}
-
-    def _begin(self, plan: Plan) -> int:
-        tag = next(self._tags)
+    def _job(self, plan: Plan) -> Job:
         self._begun(plan)
-        self.budget.begin(tag, plan, self._workers)
-        self._workers.begin(tag, try_plan, plan, *self._arguments)
-        return tag
-
-    def _give_up(self, plans: int) -> None:
-        self.unfinished += plans
-        self.budget.is_exhausted = True
+        return Job(plan, observe=partial(_Observer, plan, *self._arguments))
 
     def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:
         return next((one for one in self.of(plans) if one.failed), None)
 
 
-@contextmanager
 def attempts(
     jobs: int,
     failure: KnownFailure | None,
@@ -285,10 +259,10 @@ def attempts(
     *,
     with_patterns: bool = False,
     others: Sequence[Json] | None = None,
-) -> Iterator[Attempts]:
-    """Yields a pool of `jobs` workers. A worker always cleans up after a run. For `others`, see `try_plan`."""
-    with WorkerPool(jobs) as workers:
-        yield Attempts(workers, failure, begun, with_patterns, others)
+    pool: Callable[[int], Pool] = WorkerPool,
+) -> Attempts:
+    """Returns a context manager with `jobs` workers of a `pool` from `machines.choose_pool`."""
+    return Attempts(pool(jobs), failure, begun, with_patterns, others)
 
 
 # The form of a series of runs in which each depends on the earlier ones: a generator of plans.

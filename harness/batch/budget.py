@@ -196,8 +196,11 @@ class Budget:
                 yield done
 
     def release(self) -> None:
-        """Frees what was reserved, and what the runs that have ended with their pool were expected to need."""
+        """Frees what was reserved."""
         self.reserved = Cost()
+
+    def forget_running(self) -> None:
+        """Frees what the runs that have ended with their pool were expected to need."""
         self._begun.clear()
 
     def perform(self, tasks: Iterable[Task], workers: int) -> Generator[Any]:

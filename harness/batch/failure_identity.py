@@ -16,13 +16,12 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import Any
 
-from splitbrain.harness.basics.errors import SplitbrainError, UsageError
+from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.text import known_spelling
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.error_texts import describes, pattern_of, reading_of, reading_of_line
-from splitbrain.harness.batch.pool import Done
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument
 from splitbrain.harness.contracts.workload import FORMER_NAMES
@@ -309,7 +308,7 @@ class JudgedRun:
     """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
     logged: Mapping[str, str] = field(default_factory=dict)
     is_abandoned: bool = False
-    """True if the run reached the caller's limit of CPU time, and says nothing about the target."""
+    """True if the run `is_cut_off` and had no violation by then, so that it says nothing about the target."""
     unclaimed: tuple[Violation, ...] = ()
     """The violations of default claims that were not among the expectations, such as crashes."""
     warnings: Mapping[tuple[str, str], str] = field(default_factory=dict)
@@ -320,6 +319,10 @@ class JudgedRun:
     """They are collected only for a run that may count towards a fix."""
     is_cached: bool = False
     """True if the recording came from the cache, so that the run's cost says nothing about other runs."""
+    is_cut_off: bool = False
+    """True if the budget has ended the run."""
+    error: Exception | None = None
+    """What the job has raised instead of making a run, or `WorkerDied`. `problem` describes it."""
 
     @classmethod
     def of(cls, outcome: Outcome, judged: tuple[Judged, ...]) -> JudgedRun:
@@ -338,12 +341,6 @@ class JudgedRun:
             has_exceeded_quota="quota" in outcome.stats,
             test_faults=nemesis.applied_by_tests(outcome.faults),
         )
-
-    @classmethod
-    def of_exception(cls, seed: int, done: Done) -> JudgedRun:
-        """Returns a run whose problem is the message of a `SplitbrainError`, or the traceback of another exception."""
-        problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
-        return cls(seed, (), problem, "", 0, 0.0, 0.0)
 
     @property
     def result(self) -> RunResult:

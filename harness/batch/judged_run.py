@@ -1,10 +1,10 @@
-"""Executes one run of a gate or a campaign in a worker process, and checks the run against several claims."""
+"""A job, which says how to execute one plan, and what a worker does to turn it into a `JudgedRun`."""
 
 import math
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from functools import cache
 from math import isfinite
@@ -25,7 +25,7 @@ from splitbrain.harness.batch.failure_identity import (
     subject_of,
     without_failures,
 )
-from splitbrain.harness.batch.pool import spare_task
+from splitbrain.harness.batch.pool import spare_task, tell
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly, Claim, Expectation
 from splitbrain.harness.contracts.optional_attributes import OfChecker, OfTarget
 from splitbrain.harness.contracts.target import OUTDATED
@@ -33,6 +33,8 @@ from splitbrain.harness.documents.run import Finding
 from splitbrain.harness.explaining.finding import Findings
 from splitbrain.harness.explaining.runs import explain, needs_replay, with_finding
 from splitbrain.harness.history.events import CRASH, NO_CRASH
+from splitbrain.harness.history.operation import Operation
+from splitbrain.harness.observers.live_checks import Standings
 from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.plans.plan import BEFORE_SETUP, Plan
@@ -55,6 +57,9 @@ ANOMALIES_MAX = 10
 
 _WITH_REPLAY = 2.5
 """The cost of a run and its replay, in runs. Recording the messages makes the replay slower."""
+
+_TELL_S = 0.25
+"""The interval between the progress reports of a run."""
 
 _Failure = tuple[str, str, tuple[str, ...]]
 """The type, the subject and the causes of a violation."""
@@ -114,32 +119,70 @@ Study = Callable[[Outcome], Mapping[str, str]]
 """A function that returns what to retain of the nodes' logs, as `JudgedRun.logged`, before the run is removed."""
 
 
-def run_and_judge(
-    plan: Plan,
-    expects: Sequence[Any],
-    runs_root: Path,
-    keeping: KeepPolicy,
-    observe: Observe | None = None,
-    study: Study | None = None,
-    subjects: Sequence[KnownFailure | str] | None = None,
-    cpu_limit_s: float = math.inf,
-    overrun_s: float = math.inf,
-) -> JudgedRun:
-    """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
+@dataclass(frozen=True, slots=True, eq=False)
+class Job:
+    """One plan, and what a command wants from its run. Everything but the `tag` must be picklable.
 
-    If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
-    The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
-
-    With `subjects`, the run may count towards a fix, so its objections are collected. Each item makes one expectation
-    a regression test, and is its failure or the subject of that failure.
-    A simulation that reaches `cpu_limit_s` without a violation is abandoned. One that leaves too little of it is not
-    replayed. One that reaches `overrun_s` first is ended too, but counts: it is inconclusive without a violation.
+    Attributes:
+        plan: What to run.
+        expects: What to check in place of the plan's expectations, as in a claims file. If it is empty, that is the
+            target's own claims.
+        keeping: Decides whether the run's directory is saved.
+        observe: Creates the observer whose result becomes `JudgedRun.seen`.
+        study: With a study, the command decides which failed runs to replay.
+        subjects: If given, the run may count towards a fix, so its objections are collected. Each item makes one
+            expectation a regression test, and is its failure or the subject of that failure.
+        overrun_s: The CPU time at which a simulation is ended. It counts, but is inconclusive without a violation.
+        is_measuring: Whether every command repeats the run, so that its recording is cached.
+        has_report: Whether a saved run gets its report and its finding. `splitbrain report` can add them later.
+        reports_progress: Whether the run tells its phases to `Runner.follow`.
+        tag: Whatever the command needs to recognize the job.
     """
+
+    plan: Plan
+    expects: Sequence[Any] | None = None
+    keeping: KeepPolicy = Keep.NONE
+    observe: Observe | None = None
+    _: KW_ONLY
+    study: Study | None = None
+    subjects: Sequence[KnownFailure | str] | None = None
+    overrun_s: float = math.inf
+    is_measuring: bool = False
+    has_report: bool = True
+    reports_progress: bool = False
+    tag: Any = None
+
+
+def execute(job: Job, runs_root: Path | None = None, cpu_limit_s: float = math.inf) -> JudgedRun:
+    """Makes the run of a job in this process. Raises `UsageError` if the plan cannot run on this machine.
+
+    The target's behaviour never causes an exception. A simulation that reaches `cpu_limit_s` is cut off. One that
+    leaves too little of it is not replayed.
+    """
+    if not job.is_measuring:
+        return _run_and_judge(job, runs_root, cpu_limit_s)
+    with reusing_recordings() as recorded:
+        run = _run_and_judge(job, runs_root, cpu_limit_s)
+        judged_cpu_s = process_cpu_s()
+        has_failed = any(claim.verdict in (Verdict.FAIL, Verdict.ERROR) or claim.is_outage for claim in run.judged)
+        if not (has_failed or run.problem or run.unclaimed):
+            recorded.keep()
+    return replace(run, cpu_s=run.cpu_s + process_cpu_s() - judged_cpu_s, is_cached=recorded.has_reused)
+
+
+def run_and_judge(
+    plan: Plan, expects: Sequence[Any], runs_root: Path, keeping: KeepPolicy, observe: Observe | None = None
+) -> JudgedRun:
+    """Executes a plan in this process, without a limit."""
+    return execute(Job(plan, expects, keeping, observe), runs_root)
+
+
+def _run_and_judge(job: Job, runs_root: Path | None, cpu_limit_s: float) -> JudgedRun:
     began, began_cpu_s = time.monotonic(), process_cpu_s()
-    checked = plan.model_copy(update={"expect": list(expects)})
-    with _executed(checked, runs_root, observe, min(cpu_limit_s, overrun_s)) as (run, observer, outcome, is_cut_off):
-        if is_cut_off and overrun_s < cpu_limit_s:
-            outcome, is_cut_off = ended_early(outcome, overrun_s), False
+    subjects, study = job.subjects, job.study
+    with _executed(job, runs_root, min(cpu_limit_s, job.overrun_s)) as (run, observer, outcome, is_cut_off):
+        if is_cut_off and job.overrun_s < cpu_limit_s:
+            outcome, is_cut_off = ended_early(outcome, job.overrun_s), False
         is_abandoned = is_cut_off and outcome.verdict is not Verdict.FAIL
         if outcome.verdict is Verdict.FAIL:
             spare_task()
@@ -148,14 +191,17 @@ def run_and_judge(
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         result = JudgedRun.of(outcome, judged)
         if subjects is not None:
-            against, objecting = objections_of_run(outcome, plan.expect)
+            against, objecting = objections_of_run(outcome, job.plan.expect)
             result = replace(result, objections=against)
             if subjects:
                 outcome, judged = _as_regression(outcome, result, subjects, objecting)
         logged = study(outcome) if study else {}
         others = () if subjects else _unclaimed(outcome)
         unexpected = [Judged("", False, Verdict.FAIL, "", others)] if others else []
-        if not is_abandoned and keeping.wants(outcome, [*judged, *unexpected]):
+        is_wanted = not is_abandoned and job.keeping.wants(outcome, [*judged, *unexpected])
+        if is_wanted and not job.has_report:
+            outcome = run.keep(outcome, with_report=False)
+        elif is_wanted:
             has_time_to_replay = _WITH_REPLAY * (time.monotonic() - began) < cpu_limit_s
             outcome = _saved(run, outcome, replays=study is None and has_time_to_replay)
             judged = _explained(judged, outcome)
@@ -171,34 +217,25 @@ def run_and_judge(
         cpu_s=process_cpu_s() - began_cpu_s,
         logged=logged,
         is_abandoned=is_abandoned,
+        is_cut_off=is_cut_off,
         unclaimed=others,
         warnings=warnings_of(outcome),
     )
 
 
-def measure_and_judge(*arguments: Any) -> JudgedRun:
-    """Like `run_and_judge`, for a measuring run. Every command repeats these, so their recordings are cached."""
-    with reusing_recordings() as recorded:
-        run = run_and_judge(*arguments)
-        judged_cpu_s = process_cpu_s()
-        has_failed = any(claim.verdict in (Verdict.FAIL, Verdict.ERROR) or claim.is_outage for claim in run.judged)
-        if not (has_failed or run.problem or run.unclaimed):
-            recorded.keep()
-    return replace(run, cpu_s=run.cpu_s + process_cpu_s() - judged_cpu_s, is_cached=recorded.has_reused)
-
-
 @contextmanager
 def _executed(
-    plan: Plan, runs_root: Path, observe: Observe | None, cpu_limit_s: float
+    job: Job, runs_root: Path | None, cpu_limit_s: float
 ) -> Iterator[tuple[Launch, Observer | None, Outcome, bool]]:
     """Yields a finished run, as `_limited` describes it. A run is repeated if `_corrected` asks for that."""
-    attempt: Plan | None = plan
+    expects = job.plan.expect if job.expects is None else job.expects
+    attempt: Plan | None = job.plan.model_copy(update={"expect": list(expects)})
     while attempt:
         with launch(resolve(attempt), runs_root) as run:
-            observer = observe(run.experiment) if observe else None
+            observer = job.observe(run.experiment) if job.observe else None
             if observer:
                 run.experiment = observer.experiment
-            outcome, is_cut_off = _limited(run, cpu_limit_s)
+            outcome, is_cut_off = _limited(run, cpu_limit_s, _Reporter() if job.reports_progress else None)
             if not (attempt := _corrected(attempt, outcome)):
                 yield run, observer, outcome, is_cut_off
 
@@ -217,14 +254,40 @@ def _corrected(plan: Plan, outcome: Outcome) -> Plan | None:
     return None
 
 
-def _limited(run: Launch, cpu_limit_s: float) -> tuple[Outcome, bool]:
+def _limited(run: Launch, cpu_limit_s: float, progress: _Reporter | None) -> tuple[Outcome, bool]:
     """Executes a run with a CPU quota that its stored plan does not have. Also returns whether it used that up."""
     experiment = run.experiment
     if cpu_limit_s >= (experiment.plan.quotas_of_run.cpu or math.inf):
-        return record_and_judge(experiment, run.folder), False
+        return record_and_judge(experiment, run.folder, progress), False
     limited = replace(experiment, plan=experiment.plan.with_quotas({"cpu": max(round(cpu_limit_s, 3), 0.001)}))
-    outcome = replace(record_and_judge(limited, run.folder), experiment=experiment)
+    outcome = replace(record_and_judge(limited, run.folder, progress), experiment=experiment)
     return outcome, outcome.stats.get("quota", {}).get("name") == "cpu"
+
+
+class _Reporter:
+    """Tells the controller of the start of each phase of a run, and within a phase, of the virtual time."""
+
+    def __init__(self) -> None:
+        self._phase = "starting"
+        self._told_at = 0.0
+        self._watch: Standings | None = None
+        self.event: Callable[[Operation], None] | None = self._event
+
+    def phase(self, name: str) -> None:
+        self._phase = name
+        self._tell(0.0)
+
+    def watch(self, watch: Standings) -> None:
+        self._watch = watch
+
+    def _event(self, op: Operation) -> None:
+        if time.monotonic() - self._told_at >= _TELL_S:
+            self._tell(op.time / 1e9)
+
+    def _tell(self, now_s: float) -> None:
+        self._told_at = time.monotonic()
+        broken = [one.claim for one in self._watch.standings if one.broken] if self._watch else []
+        tell((f"{self._phase}, {', '.join(broken)} VIOLATED" if broken else self._phase, now_s))
 
 
 def _as_regression(

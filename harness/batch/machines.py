@@ -2,7 +2,6 @@
 
 import html
 import io
-import math
 import os
 import platform
 import shutil
@@ -24,8 +23,8 @@ from splitbrain.harness.basics.errors import ClusterError, HarnessError, Recordi
 from splitbrain.harness.basics.process import uninterrupted
 from splitbrain.harness.batch import builds
 from splitbrain.harness.batch.builds import Parts, parts_of
-from splitbrain.harness.batch.failure_identity import JudgedRun, KnownFailure
-from splitbrain.harness.batch.judged_run import KeepPolicy, Observe, Study, run_and_judge
+from splitbrain.harness.batch.failure_identity import JudgedRun
+from splitbrain.harness.batch.judged_run import Job, execute
 from splitbrain.harness.batch.pool import Done, Pool, WorkerDied, WorkerPool, local_processors
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run import RunDocument
@@ -148,7 +147,7 @@ def ray_processors() -> int:
 
 
 class RayPool(Pool):
-    """A worker pool on a Ray cluster. The only task that it can execute is `run_and_judge`.
+    """A worker pool on a Ray cluster. The only task that it can execute is `judged_run.execute`.
 
     Before creating the pool, call `connect_to_ray`, and get the fingerprints from `same_everywhere`.
     """
@@ -179,10 +178,10 @@ class RayPool(Pool):
         return [tag for tag, _, _ in self._running.values()]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
-        """Submits a run to the cluster. `args` are the arguments of `run_and_judge`."""
-        plan, expects, runs_root, *rest = args
-        running = self._run.remote(self._parts, str(Path.cwd()), plan, expects, *rest)
-        self._running[running] = tag, plan, runs_root
+        """Submits a run to the cluster. `args` are those of `execute`. Other machines get no cache of recordings."""
+        job, runs_root, cpu_limit_s = args
+        running = self._run.remote(self._parts, str(Path.cwd()), replace(job, is_measuring=False), cpu_limit_s)
+        self._running[running] = tag, job.plan, runs_root
 
     def done(self, timeout_s: float | None = None) -> Iterator[Done]:
         """Waits up to `timeout_s` for a run to finish, and yields the run's result.
@@ -254,18 +253,7 @@ def version_difference(theirs: Parts, folder: str) -> str:
     return builds.fingerprint_difference(theirs, platform.node())
 
 
-def run_on_ray_worker(
-    theirs: Parts,
-    folder: str,
-    plan: Plan,
-    expects: Sequence[Any],
-    keeping: KeepPolicy,
-    observe: Observe | None = None,
-    study: Study | None = None,
-    subjects: Sequence[KnownFailure | str] | None = None,
-    cpu_limit_s: float = math.inf,
-    overrun_s: float = math.inf,
-) -> Done:
+def run_on_ray_worker(theirs: Parts, folder: str, job: Job, cpu_limit_s: float) -> Done:
     """Executes a run, and returns the run's result and an archive of the run directory.
 
     Raises `WorkerDied` if the child process exited, so that Ray retries the run.
@@ -276,13 +264,14 @@ def run_on_ray_worker(
     # Each run has its own directory. Ray kills idle workers without notice, which would leak a longer-lived one.
     with tempfile.TemporaryDirectory(prefix="splitbrain-ray-", ignore_cleanup_errors=True) as home:
         try:
-            limits = cpu_limit_s, overrun_s
-            workers.begin(None, _run_in, home, plan, expects, keeping, observe, study, subjects, *limits)
-            [done] = workers.done()
+            workers.begin(None, _run_in, home, job, cpu_limit_s)
+            while workers.busy:  # `done` also returns after a progress report
+                ended = list(workers.done())
         except BaseException:
             workers.__exit__(None, None, None)
             _workers.cache_clear()
             raise
+    [done] = ended
     if isinstance(done.failure, WorkerDied):
         raise done.failure
     return done
@@ -293,32 +282,14 @@ def _workers() -> WorkerPool:
     return WorkerPool(1, temporary_folder=False).__enter__()
 
 
-def _run_in(home: str, *arguments: Any) -> tuple[JudgedRun, bytes]:
-    """Calls `run_and_pack` in the child process, with all temporary files in the directory `home`."""
+def _run_in(home: str, job: Job, cpu_limit_s: float) -> tuple[JudgedRun, bytes]:
+    """Executes a job in the child process, with all files in `home`. The archive is empty if the run is not saved."""
     os.environ["TMPDIR"] = tempfile.tempdir = home
     try:
-        return run_and_pack(*arguments)
+        run = execute(job, Path(home, "runs"), cpu_limit_s)
+        return run, pack_run(Path(run.folder)) if run.folder else b""
     finally:
         shutil.rmtree(home, ignore_errors=True)  # the parent may have been killed
-
-
-def run_and_pack(
-    plan: Plan,
-    expects: Sequence[Any],
-    keeping: KeepPolicy,
-    observe: Observe | None = None,
-    study: Study | None = None,
-    subjects: Sequence[KnownFailure | str] | None = None,
-    cpu_limit_s: float = math.inf,
-    overrun_s: float = math.inf,
-) -> tuple[JudgedRun, bytes]:
-    """Calls `run_and_judge`, and returns its result with an archive of the run directory.
-
-    The archive is empty if the run was not saved.
-    """
-    with tempfile.TemporaryDirectory(prefix="splitbrain-runs-", ignore_cleanup_errors=True) as runs:
-        found = run_and_judge(plan, expects, Path(runs), keeping, observe, study, subjects, cpu_limit_s, overrun_s)
-        return found, pack_run(Path(found.folder)) if found.folder else b""
 
 
 # Archives of run directories, for transfer between machines.

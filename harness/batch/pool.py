@@ -94,7 +94,9 @@ class Pool(ABC):
     """Whether `running_cpu_s` knows the CPU time of the tasks in progress."""
 
     def __init__(self, count: int) -> None:
-        self._count = count
+        self.count = count
+        self.hear: Callable[[Any, Any], object] = lambda tag, news: None
+        """A callback of `done`. It gets the tag of a task, and what that task has passed to `tell`."""
 
     @abstractmethod
     def __enter__(self) -> Self: ...
@@ -128,7 +130,7 @@ class Pool(ABC):
     @property
     def free(self) -> int:
         """The number of additional tasks that can start now."""
-        return self._count - self.busy
+        return self.count - self.busy
 
     def results(self, begin_next: Callable[[], bool], waits: Callable[[], object] = lambda: None) -> Iterator[Done]:
         """Keeps all workers busy, and yields each finished task. Returns when no task is in progress.
@@ -168,24 +170,17 @@ class WorkerPool(Pool):
     """A pool of up to `count` local processes, each running one task at a time.
 
     Exiting the context interrupts the workers and gives the workers `cleanup_s` seconds to clean up. No process or
-    temporary file remains afterwards. `done` calls `hear` with a task's tag and each progress value that the task
-    reports. If `temporary_folder` is false, workers get no `TMPDIR` of their own, and tasks must remove their temporary
-    files. If `shares_path` is false, workers search for modules as a new command would, not where this process does.
+    temporary file remains afterwards. If `temporary_folder` is false, workers get no `TMPDIR` of their own, and tasks
+    must remove their temporary files. If `shares_path` is false, workers search for modules as a new command would, not
+    where this process does.
     """
 
     sees_cpu_time = sys.platform == "linux"
 
     def __init__(
-        self,
-        count: int,
-        *,
-        cleanup_s: float = CLEANUP_S,
-        hear: Callable[[Any, Any], None] | None = None,
-        temporary_folder: bool = True,
-        shares_path: bool = True,
+        self, count: int, *, cleanup_s: float = CLEANUP_S, temporary_folder: bool = True, shares_path: bool = True
     ) -> None:
         super().__init__(count)
-        self._on_progress = hear
         self._cleanup_s = cleanup_s
         self._workers: list[_Worker] = []
         self._wants_folder = temporary_folder
@@ -215,17 +210,11 @@ class WorkerPool(Pool):
         return [worker.tag for worker in self._workers if worker.busy]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
-        """Starts a task on a worker. `free` must be above 0.
-
-        `function` must be defined at module level, and its arguments and result must be picklable.
-
-        If the pool has a progress callback, `function` receives a function for reporting progress as its last argument.
-        """
         worker = next((worker for worker in self._workers if not worker.busy), None)
         if worker is None:
             worker = _Worker(self._folder, self._cleanup_s, shares_path=self._shares_path)
             self._workers.append(worker)
-        worker.begin(tag, function, args, with_progress=self._on_progress is not None)
+        worker.begin(tag, function, args)
 
     def done(self, timeout_s: float | None = None) -> Iterator[Done]:
         """Waits up to `timeout_s` for a task to finish or report progress, and yields the finished tasks."""
@@ -233,8 +222,7 @@ class WorkerPool(Pool):
         for worker in [worker for worker in self._workers if worker.connection in ready]:
             message = worker.receive()
             if not isinstance(message, Done):
-                assert self._on_progress is not None, "progress is sent only when a callback was given"
-                self._on_progress(message.tag, message.what)
+                self.hear(message.tag, message.what)
                 continue
             if isinstance(message.failure, WorkerDied) or message.is_stopped:
                 self._workers.remove(worker)
@@ -274,11 +262,11 @@ class _Worker:
         self.reported_s = 0.0
         self._is_stopping = False
 
-    def begin(self, tag: Any, function: Callable[..., Any], args: tuple[Any, ...], *, with_progress: bool) -> None:
+    def begin(self, tag: Any, function: Callable[..., Any], args: tuple[Any, ...]) -> None:
         """Sends a task to the worker. A dead worker is not detected until `receive` is called."""
         self.tag, self.busy, self._is_stopping = tag, True, False
         with suppress(OSError):
-            self.connection.send((function, args, with_progress))
+            self.connection.send((function, args))
 
     def stop(self) -> None:
         if self.busy and not self._is_stopping:
@@ -357,6 +345,7 @@ class _State:
     is_spared: bool = False
     is_stopping: bool = False
     lock: threading.Lock = field(default_factory=threading.Lock)
+    connection: Connection | None = None
 
 
 _state = _State()
@@ -365,6 +354,12 @@ _state = _State()
 def spare_task() -> None:
     """Declares that the task of this worker has a result that must not be lost. No budget stops the task any more."""
     _state.is_spared = True
+
+
+def tell(news: object) -> None:
+    """Sends the progress of this worker's task to `Pool.hear`."""
+    if _state.connection:
+        _state.connection.send(_Progress(None, news))
 
 
 def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
@@ -376,12 +371,12 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # the mask is inherited, and Ray blocks SIGINT
     repeat_lost_interrupts()
     collect_rarely()
-    connection = Connection(number)
+    connection = _state.connection = Connection(number)
     calls: SimpleQueue[bytes] = SimpleQueue()
     try:
         threading.Thread(target=_listen, args=(connection, calls, folder, cleanup_s), daemon=True).start()
         while True:
-            answer = _answer(calls.get(), connection)
+            answer = _answer(calls.get())
             with _state.lock:
                 if _state.is_stopping:
                     signal.pause()  # the interrupt is on its way, and must not arrive during the exit
@@ -392,11 +387,10 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
         _exit(connection, folder)
 
 
-def _answer(call: bytes, connection: Connection) -> Done:
+def _answer(call: bytes) -> Done:
     try:
-        function, args, with_progress = pickle.loads(call)
-        report = [lambda what: connection.send(_Progress(None, what))] if with_progress else []
-        result = function(*args, *report)
+        function, args = pickle.loads(call)
+        result = function(*args)
     except Exception as failure:
         return Done(
             None, None, failure, "".join(traceback.format_exception(failure)).rstrip(), invocation.finished_steps()
@@ -513,8 +507,9 @@ def spreading(
 
     `results` is as in `performing`. A task that it stops yields nothing.
     """
-    with WorkerPool(workers, cleanup_s=cleanup_s, hear=hear) as pool:
-        for done in results(pool, _starter(tasks, pool)):
+    with WorkerPool(workers, cleanup_s=cleanup_s) as pool:
+        pool.hear = hear
+        for done in results(pool, _starter((replace(task, args=(*task.args, tell)) for task in tasks), pool)):
             if done.is_stopped:
                 continue
             if done.failure is not None:

@@ -14,7 +14,7 @@ from splitbrain.harness.campaign.essentials import checklist, counted_runs, hits
 from splitbrain.harness.campaign.isolation import Survey
 from splitbrain.harness.campaign.recording import record_of_build
 from splitbrain.harness.campaign.results import LAST_FAILURE, earlier_outages
-from splitbrain.harness.campaign.runner import Runner
+from splitbrain.harness.campaign.runner import Invocation
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.documents.campaign import OverloadResult
 from splitbrain.harness.documents.campaign_record import ITEMS_MAX, ProfileEntry
@@ -46,7 +46,12 @@ Announce = Callable[[Sequence[Essential]], object]
 
 
 def do_essentials(
-    space: SearchSpace, profile: Profile, earlier: Sequence[Run], runner: Runner, recorder: Recorder, announce: Announce
+    space: SearchSpace,
+    profile: Profile,
+    earlier: Sequence[Run],
+    runner: Invocation,
+    recorder: Recorder,
+    announce: Announce,
 ) -> bool:
     """Executes runs until the list is done, or makes no progress. Returns False if a limit has ended that early.
 
@@ -121,7 +126,7 @@ class Agenda:
 
 
 def run_phases(
-    agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None], announce: Announce
+    agenda: Agenda, runner: Invocation, recorder: Recorder, end_measuring: Callable[[], None], announce: Announce
 ) -> None:
     """Executes the phases in turn. Each does nothing once the runner has reached a limit.
 
@@ -164,13 +169,13 @@ def run_phases(
 
 
 def _recorded_chooser(
-    agenda: Agenda, profiles: Mapping[str, Profile], evidence: Sequence[Run], runner: Runner, recorder: Recorder
+    agenda: Agenda, profiles: Mapping[str, Profile], evidence: Sequence[Run], runner: Invocation, recorder: Recorder
 ) -> Chooser:
     """Returns the chooser of the search, and records its scopes. `evidence` has the earlier runs of the build."""
     call = len(agenda.before.calls)
     first_runs = [replace(run, call=call) for run in runner.ended if run.is_measuring]
     earlier = without_repeats([*evidence, *first_runs])
-    chooser = Chooser(agenda.spaces, profiles, earlier, call, named=agenda.named_faults, fits=runner.fits)
+    chooser = Chooser(agenda.spaces, profiles, earlier, call, named=agenda.named_faults, fits=runner.budget.fits)
     for scope in chooser.scopes():
         if scope != agenda.before.scopes.get(scope.target):
             recorder.append_scope(scope)
@@ -223,7 +228,7 @@ def claims_of(subjects: Sequence[overload.Subject]) -> list[ClaimKey]:
 class Overloading:
     """Executes the runs of the searches, and records their results. A run that judges a claim uses up a seed."""
 
-    def __init__(self, runner: Runner, recorder: Recorder, seeds: Iterator[int]) -> None:
+    def __init__(self, runner: Invocation, recorder: Recorder, seeds: Iterator[int]) -> None:
         self._runner = runner
         self._recorder = recorder
         self._seeds = seeds
@@ -304,7 +309,7 @@ def _settings(menu: SearchSpace) -> str:
 
 
 def completed_profiles(
-    menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, first_seed: int, *, again: bool = False
+    menus: Sequence[SearchSpace], recorder: Recorder, runner: Invocation, first_seed: int, *, again: bool = False
 ) -> dict[str, Profile]:
     """Returns the profiles, after those of the targets' first runs that no earlier invocation has finished.
 

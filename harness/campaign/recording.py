@@ -22,10 +22,9 @@ from splitbrain.harness.batch.failure_identity import (
     fingerprint,
     is_general_outage,
 )
-from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.batch.pool import Done
+from splitbrain.harness.batch.judged_run import Job, Keep
 from splitbrain.harness.campaign import obstacles
-from splitbrain.harness.campaign.isolation import SURVEY_SCHEDULE, system_of
+from splitbrain.harness.campaign.isolation import SURVEY_SCHEDULE, Level, system_of
 from splitbrain.harness.campaign.situations import weight_of_loss, weight_of_refusals
 from splitbrain.harness.contracts.target import tell_once
 from splitbrain.harness.documents import campaign_record
@@ -58,10 +57,9 @@ def study(outcome: Outcome) -> Mapping[str, str]:
     return logged_errors(outcome.folder.logs, has_faults=bool(outcome.experiment.nemeses))
 
 
-def summary(seed: int, plan: Plan, done: Done, runs_root: Path, name: str = "") -> Run:
+def summary(plan: Plan, found: JudgedRun, runs_root: Path, name: str = "") -> Run:
     """Returns the record of a finished run. `name` replaces that of the plan's target."""
     name = name or plan.target.name
-    found: JudgedRun = done.result or JudgedRun.of_exception(seed, done)
     warn_once(found.warnings)
     for judged in found.judged:
         tell_once(judged.outdated)
@@ -69,7 +67,7 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path, name: str = "") 
     problem = found.problem or _reason(found.judged, Verdict.ERROR)
     outages = [judged for judged in found.judged if judged.is_outage]
     return Run(
-        seed=seed,
+        seed=plan.seed,
         target=name,
         workload=plan.workload.name,
         nemeses=tuple(plan.families),
@@ -79,7 +77,7 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path, name: str = "") 
         claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
         limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
         failures=tuple(islice(_failures(name, plan, found.judged), ITEMS_MAX)),
-        problem=_shortened(problem) if done.result else problem[-MESSAGE_CHARS_MAX:],  # a traceback's end
+        problem=problem[-MESSAGE_CHARS_MAX:] if found.error else _shortened(problem),  # a traceback's end
         folder=Path(found.folder).relative_to(runs_root).as_posix() if found.folder else "",
         command=stored.command_line(plan, found.folder) if found.folder else "",
         ops=found.ops,
@@ -95,9 +93,9 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path, name: str = "") 
     )
 
 
-def without_verdicts(run: Run, done: Done) -> Run:
+def without_verdicts(run: Run, found: JudgedRun) -> Run:
     """Returns the record of a run that no claim covers. Whatever went wrong in it decides nothing, and is a remark."""
-    mishaps = [violation.message for violation in done.result.unclaimed] if done.result else []
+    mishaps = [violation.message for violation in found.unclaimed]
     remark = next(filter(None, (*mishaps, run.problem, run.doubt if run.is_outage else "")), "")
     nothing = replace(run, verdict=Verdict.INCONCLUSIVE, claims={}, failures=(), problem="", doubt="", is_outage=False)
     return replace(nothing, remark=remark.partition("\n")[0][:MESSAGE_CHARS_MAX])
@@ -171,10 +169,10 @@ class RunLog:
         self.has_violation = False
         self.has_mistake = False
 
-    def run_of(self, done: Done) -> Run:
-        """Returns the entry of a finished task. It has only the assertions and logged errors that are new."""
-        level, effects = done.tag.level, effects_of(done)
-        run = summary(done.tag.seed, done.tag.plan, done, self._runs_root, level.name if level else "")
+    def run_of(self, plan: Plan, found: JudgedRun, level: Level | None = None) -> Run:
+        """Returns the entry of a finished run. It has only the assertions and logged errors that are new."""
+        effects = effects_of(found)
+        run = summary(plan, found, self._runs_root, level.name if level else "")
         run = obstacles.with_place(run)
         if run.target in self.with_situations:
             run = replace(run, **effects.costs._asdict())
@@ -192,12 +190,12 @@ class RunLog:
             ratios=effects.ratios,
         )
 
-    def measuring_run_of(self, done: Done, schedule: str, intent: Intent | None = None) -> Run:
+    def measuring_run_of(self, job: Job, found: JudgedRun, schedule: str, intent: Intent | None = None) -> Run:
         """Like `run_of`, for a run that uses up no seed. With an `intent`, it has made experiments."""
-        effects = effects_of(done)
-        run = replace(self.run_of(done), seed=done.tag.plan.seed, is_measuring=True, schedule=schedule)
-        if done.tag.expects:
-            run = without_verdicts(run, done)
+        effects = effects_of(found)
+        run = replace(self.run_of(job.plan, found), is_measuring=True, schedule=schedule)
+        if job.expects:
+            run = without_verdicts(run, found)
         if intent:
             attempt = Attempt.of(0, intent.claims, intent.aims.counted(effects), effects.rare)
             return replace(run, schedule=intent.schedule, attempt=attempt)
@@ -206,10 +204,10 @@ class RunLog:
             return replace(run, attempt=Attempt.of(0, (), aims.counted(effects)))
         return run
 
-    def add(self, run: Run, done: Done) -> None:
+    def add(self, run: Run, plan: Plan, found: JudgedRun) -> None:
         """Appends a run, and the files that it was the first to read. Raises `RecordingError`."""
         entry = run.to_json()
-        for files in self._files.news(done.tag.plan.target.name, effects_of(done).files):
+        for files in self._files.news(plan.target.name, effects_of(found).files):
             self._recorder.append({"profile": files})
         is_uneventful = run.is_measuring and run.verdict not in (Verdict.FAIL, Verdict.ERROR)
         self._recorder.append({"measuring": entry} if is_uneventful else {"run": entry})
@@ -219,10 +217,9 @@ class RunLog:
         self.has_mistake |= bool(obstacles.mistake_in(run))
 
 
-def effects_of(done: Done) -> Effects:
+def effects_of(found: JudgedRun) -> Effects:
     """Returns what a run showed. Nothing is known of one that raised an exception."""
-    seen = done.result.seen if done.result else None
-    return seen if isinstance(seen, Effects) else Effects(seen=seen)
+    return found.seen if isinstance(found.seen, Effects) else Effects(seen=found.seen)
 
 
 # Keeps the run to which each cell of a campaign's tables leads, although that run may violate no claim.

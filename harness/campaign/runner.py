@@ -1,9 +1,8 @@
 # mypy: disallow-any-explicit
-"""Executes the plans of a campaign in parallel, records each result at once, and then reduces the failures."""
+"""Gives the plans of a campaign to the runner, records each result at once, and then reduces the failures."""
 
 import logging
 import math
-from collections import deque
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -12,14 +11,13 @@ from pathlib import Path
 from typing import Protocol, cast
 
 from splitbrain.harness.basics.errors import HarnessError, UsageError, explaining
-from splitbrain.harness.basics.json_types import Json
-from splitbrain.harness.basics.process import Cost, process_cpu_s
+from splitbrain.harness.basics.process import Cost
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch import judged_run
+from splitbrain.harness.batch import runner as batch
 from splitbrain.harness.batch.budget import Budget
-from splitbrain.harness.batch.failure_identity import KnownFailure
-from splitbrain.harness.batch.judged_run import Keep, Observe
-from splitbrain.harness.batch.pool import TASK_CLEANUP_S, Done, Pool, WorkerPool, local_processors
+from splitbrain.harness.batch.failure_identity import JudgedRun, KnownFailure
+from splitbrain.harness.batch.judged_run import Job, Keep, Observe
+from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
 from splitbrain.harness.campaign.isolation import Level, Survey
 from splitbrain.harness.campaign.recording import MEASURING, KeepProofs, RunLog, effects_of, study
 from splitbrain.harness.campaign.results import LAST_FAILURE, findings, undecided_faults
@@ -40,6 +38,8 @@ from splitbrain.harness.search.space import SearchSpace
 from splitbrain.harness.search.survey import SituationSurvey
 from splitbrain.harness.verdicts.crashes import NEVER_STARTED, blame_for_error
 
+_log = logging.getLogger("splitbrain")
+
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
 
@@ -56,6 +56,8 @@ _ONE_RUN = Cost(wall_s=600, cpu_s=600)
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
 
+_Ended = tuple[Job, JudgedRun]
+
 
 class Choice(Protocol):
     """A strategy for choosing the plans of a campaign."""
@@ -71,16 +73,6 @@ class Choice(Protocol):
     def accounted(self, run: Run, effects: Effects) -> Run:
         """Notes that a run has ended, and returns it with its schedule and its experiments."""
         ...
-
-
-class _FirstPlans(Protocol):
-    """Plans that go before those of a `Choice`, for as long as any are left."""
-
-    def __len__(self) -> int: ...
-
-    def plan(self, seed: int) -> Plan: ...
-
-    def started(self, plan: Plan) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,24 +100,6 @@ class Settings:
     finishes_one_run: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class StartedRun:
-    """A run in progress. `seed` identifies it in the campaign."""
-
-    seed: int
-    plan: Plan
-    is_searched: bool = True
-    """False if the plan is not from the search, which therefore does not learn from the run."""
-    place: int = 0
-    cpu_limit_s: float = math.inf
-    expects: Sequence[Json] = ()
-    """The expectations to check in place of the target's claims."""
-    level: Level | None = None
-    """The isolation level whose survey the run belongs to."""
-    is_measuring: bool = False
-    """Whether the run uses up no seed."""
-
-
 @contextmanager
 def running(
     menus: Sequence[SearchSpace],
@@ -133,27 +107,29 @@ def running(
     settings: Settings,
     watch: Watch,
     follow: Follow | None = None,
-) -> Iterator[Runner]:
-    """Yields the runner of one invocation. Leaving the block stops the runs in progress.
+) -> Iterator[Invocation]:
+    """Yields one invocation of a campaign. Leaving the block stops the runs in progress.
 
     Unless the block raises an exception, each failure is then reduced, of which `follow` is told.
     """
-    with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
-        yield (runner := Runner(menus, recorder, settings, watch, workers))
-    has_searched = any(run.searches or run.failures or run.is_broken for run in runner.ended)
-    if runner.budget.is_limited and not (has_searched or runner.has_mistake):
+    budget = Budget(settings.budget_s, settings.cpu_budget_s)
+    with batch.Runner(settings.pool(settings.workers), settings.runs_root, budget) as runner:
+        invocation = Invocation(menus, recorder, settings, runner)
+        runner.watch = lambda jobs: watch(invocation.ended, [job.plan for job in jobs])
+        yield invocation
+    has_searched = any(run.searches or run.failures or run.is_broken for run in invocation.ended)
+    if budget.is_limited and not (has_searched or invocation.has_mistake):
         _log.warning("note: the budget had no room for a run of the search; raise it if that happens again")
-    if failed := {run.folder for run in runner.to_replay}:
-        runner.budget.release()
-        jobs = min(settings.workers, local_processors())
+    if failed := {run.folder for run in invocation.to_replay}:
+        budget.release()
         record = recorder.read()
         if budget_cpu_s():
-            _reduce_failures(record, settings.runs_root, jobs, follow)
+            _reduce_failures(record, settings.runs_root, min(settings.workers, local_processors()), follow)
         else:
-            replay_smallest(record, failed, settings.runs_root, jobs, runner.budget)
+            _replay([run for run in _best_runs(record.runs) if run.folder in failed], settings.runs_root, budget)
 
 
-class Runner:
+class Invocation:
     """Executes and records runs within the limits of `settings`.
 
     An interrupt is re-raised; finished runs are already in the record. The methods raise `HarnessError` after
@@ -161,19 +137,18 @@ class Runner:
     """
 
     def __init__(
-        self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch, workers: Pool
+        self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, runner: batch.Runner
     ) -> None:
         self._menus = menus
         self._settings = settings
-        self._watch = watch
-        self._workers = workers
+        self._runner = runner
         self._run_log = RunLog(recorder, settings.runs_root)
         self.ended = self._run_log.ended
         self.to_replay: list[Run] = []
         """The saved simulations that have failed."""
         self.profiles: Mapping[str, Profile] = {}
         """The profiles that are known so far, by target. They improve the estimates of what a plan costs."""
-        self.budget = Budget(settings.budget_s, settings.cpu_budget_s)
+        self.budget = runner.budget
         self.budget.estimates.size_of = lambda plan: cost_s(plan, self.profiles.get(plan.target.name) or Profile())
         if all(menu.bounds.cluster == "sim" for menu in menus):  # real runs mostly wait, even on an idle machine
             self.budget.made_up_s_max = settings.overtime_s
@@ -208,10 +183,6 @@ class Runner:
         """Whether a budget is used up, or the campaign has stopped at a violation or a mistake."""
         return self._is_stopped or self.budget.is_spent
 
-    def fits(self, plan: Plan) -> bool:
-        """Returns whether a plan is expected to end within the budget, beside the runs in progress."""
-        return self.budget.fits(plan)
-
     def measure[Seen](
         self, plans: Sequence[Plan], observe: Observe[Seen] | None, intents: Sequence[Intent | None] = ()
     ) -> list[Seen | None]:
@@ -220,18 +191,18 @@ class Runner:
         The run of a plan that has one of `intents` makes experiments, like a run of the search.
         """
         seen: list[Seen | None] = [None] * len(plans)
-        for done in self._each(plans, observe, self._settings):
-            intent = intents[done.tag.seed] if intents else None
-            self._record(self._run_log.measuring_run_of(done, MEASURING, intent), done)
-            seen[done.tag.seed] = _seen_by(observe, done)
+        for job, found in self._each(plans, observe, self._settings):
+            intent = intents[job.tag] if intents else None
+            self._record(self._run_log.measuring_run_of(job, found, MEASURING, intent), job, found)
+            seen[job.tag] = _seen_by(observe, found)
         return seen
 
     def measure_for(self, schedule: str, plans: Sequence[Plan]) -> None:
         """Executes plans that use up no seed, and records their runs under the name of a schedule."""
         # An earlier failure keeps the size of its values, since a pass with another size would not show a fix.
         settings = replace(self._settings, value_size=0) if schedule == LAST_FAILURE else self._settings
-        for done in self._each(plans, None, settings):
-            self._record(self._run_log.measuring_run_of(done, schedule), done)
+        for job, found in self._each(plans, None, settings):
+            self._record(self._run_log.measuring_run_of(job, found, schedule), job, found)
 
     def try_out[Seen](
         self, plans: Sequence[Plan], observe: Observe[Seen], rejected: Seen | None = None
@@ -241,9 +212,9 @@ class Runner:
         `rejected` stands for a run that ends with a usage error, as when the client cannot read the replies.
         """
         seen: list[Seen | None] = [None] * len(plans)
-        for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
+        for job, found in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
             self.unrecorded += 1
-            seen[done.tag.seed] = rejected if isinstance(done.failure, UsageError) else _seen_by(observe, done)
+            seen[job.tag] = rejected if isinstance(found.error, UsageError) else _seen_by(observe, found)
         return seen
 
     def execute[Seen](
@@ -255,116 +226,106 @@ class Runner:
         recorded.
         """
         settings = replace(self._settings, recovery_s=0, keeping=self._settings.keeping if accounted else Keep.NONE)
-        waiting = [StartedRun(plan.seed, plan, expects=plan.expect)]
         seen = None
-        for done in self._results(lambda: bool(waiting) and self._begin(waiting.pop(), observe, settings)):
-            run, seen = self._run_log.run_of(done), _seen_by(observe, done)
+        for job, found in self._results(iter([self._admitted(plan, settings, observe, expects=plan.expect)])):
+            run, seen = self._run_log.run_of(job.plan, found), _seen_by(observe, found)
             if accounted:
                 self.runs_left -= 1
-                self._record(accounted(run), done)
+                self._record(accounted(run), job, found)
             elif run.verdict is Verdict.ERROR:
-                self._record(replace(run, is_measuring=True, schedule=MEASURING), done)
+                self._record(replace(run, is_measuring=True, schedule=MEASURING), job, found)
             else:
                 self.unrecorded += 1
         return seen
 
-    def _each(self, plans: Sequence[Plan], observe: Observe | None, settings: Settings) -> Iterator[Done]:
-        waiting = [_measuring(plan, place) for place, plan in enumerate(plans)]
+    def _each(self, plans: Sequence[Plan], observe: Observe | None, settings: Settings) -> Iterator[_Ended]:
+        """Executes measuring runs. The tag of each job is the index of its plan."""
+        waiting = dict(enumerate(plans))
 
-        def begin_next() -> bool:
-            """Begins the first plan that fits. The others may still fit once the runs in progress have ended."""
-            begun = next((started for started in waiting if self._begin(started, observe, settings)), None)
-            if begun:
-                waiting.remove(begun)
-            return begun is not None
+        def jobs() -> Iterator[Job | None]:
+            """Yields the first plan that fits. The others may still fit once the runs in progress have ended."""
+            while waiting:
+                offers = (self._measuring(plan, settings, observe, place) for place, plan in waiting.items())
+                if job := next(filter(None, offers), None):
+                    del waiting[job.tag]
+                yield job
 
-        return self._results(begin_next)
+        return self._results(jobs())
 
     def survey(self, seeds: Iterator[int], survey: Survey, levels: Iterator[Level]) -> None:
         """Executes the next plan of each level, with a seed of its own."""
-        level = next(levels, None)
 
-        def begin_next() -> bool:
-            nonlocal level
-            if level is None or self.runs_left < 1 or self._is_over:
-                return False
-            if not self._begin_level(survey, level, next(seeds)):
-                return False
-            self.runs_left -= 1
-            level = next(levels, None)
-            return True
+        def jobs() -> Iterator[Job | None]:
+            for level in levels:
+                if self.runs_left < 1 or self._is_over:
+                    return
+                seed = next(seeds)
+                while not (job := self._of_level(survey, level, seed)):
+                    yield None
+                self.runs_left -= 1
+                yield job
 
-        for done in self._results(begin_next):
-            self._record(self._run_log.run_of(done), done)
-
-    def _begin_level(self, survey: Survey, level: Level, seed: int) -> bool:
-        plan = survey.plan(level, seed)
-        started = StartedRun(seed, plan, is_searched=False, level=level)
-        has_begun = self._begin(started, None, self._settings)
-        level.runs += has_begun
-        return has_begun
+        for job, found in self._results(jobs()):
+            self._record(self._run_log.run_of(job.plan, found, job.tag), job, found)
 
     def search(
         self,
         seeds: Iterator[int],
         choice: Choice,
-        unplanned: _FirstPlans | None = None,
         survey: Survey | None = None,
         situations: SituationSurvey | None = None,
     ) -> None:
-        """Executes the plans of `choice`, one for each seed. Those of `unplanned` go first.
+        """Executes the plans of `choice`, one for each seed.
 
         `survey` has a share of the seeds. The runs of `situations` come between those with seeds.
         """
-        seed, place = next(seeds), 0
         seeded_before = sum(not run.is_measuring for run in self.ended)
 
-        def begin_next() -> bool:
-            nonlocal seed, place
-            if self._is_over:
-                return False
-            if situations and (plan := situations.due(seeded_before + place)) and self.fits(plan):
-                situations.begin()
-                return self._begin(_measuring(plan), None, self._settings)
-            families = self._faults_to_repeat() if place >= self.runs_left else set()
-            if place >= self.runs_left:
-                return False
-            needed = choice.needs(seed)
-            if any(running.seed < needed and not running.is_measuring for running in self._workers.tags):
-                return False
-            level = survey.due(seed) if survey else None
-            has_begun = bool(survey and level and self._begin_level(survey, level, seed)) or begin_chosen(families)
-            if has_begun:
-                seed, place = next(seeds), place + 1
-            return has_begun
+        def jobs() -> Iterator[Job | None]:
+            seed, place = next(seeds), 0
+            while not self._is_over:
+                if situations and (plan := situations.due(seeded_before + place)) and self.budget.fits(plan):
+                    situations.begin()
+                    yield self._measuring(plan, self._settings)
+                    continue
+                if job := self._of_seed(seed, place, choice, survey):
+                    seed, place = next(seeds), place + 1
+                yield job
 
-        def begin_chosen(families: Collection[str]) -> bool:
-            plan = unplanned.plan(seed) if unplanned else choice.plan(seed, families)
-            started = StartedRun(seed, plan, is_searched=not unplanned, place=place)
-            if not self._begin(started, None, self._settings):
-                return False
-            if unplanned:
-                unplanned.started(plan)
-            return True
-
-        for done in self._results(begin_next):
-            started: StartedRun = done.tag
-            if started.is_measuring:
-                self._record(self._run_log.measuring_run_of(done, situation_survey.SCHEDULE), done)
+        for job, found in self._results(jobs()):
+            if job.is_measuring:
+                self._record(self._run_log.measuring_run_of(job, found, situation_survey.SCHEDULE), job, found)
                 continue
-            run, effects = self._run_log.run_of(done), effects_of(done)
-            if started.is_searched:
-                run = choice.accounted(run, effects)
-            self._record(run, done)
+            run = self._run_log.run_of(job.plan, found, job.tag)
+            if job.tag is None:  # the search learns nothing from the runs of an isolation level
+                run = choice.accounted(run, effects_of(found))
+            self._record(run, job, found)
             if run.is_in_vain:
                 self._allow_replacement()
+
+    def _of_seed(self, seed: int, place: int, choice: Choice, survey: Survey | None) -> Job | None:
+        """Returns the job of a seed, if it can begin. `place` is the number of seeds that the search has used."""
+        families = self._faults_to_repeat() if place >= self.runs_left else set()
+        if place >= self.runs_left:
+            return None
+        needed = choice.needs(seed)
+        if any(job.plan.seed < needed and not job.is_measuring for job in self._runner.running):
+            return None
+        if survey and (level := survey.due(seed)) and (job := self._of_level(survey, level, seed)):
+            return job
+        return self._admitted(choice.plan(seed, families), self._settings)
+
+    def _of_level(self, survey: Survey, level: Level, seed: int) -> Job | None:
+        job = self._admitted(survey.plan(level, seed), self._settings, level=level)
+        level.runs += job is not None
+        return job
 
     def _faults_to_repeat(self) -> set[str]:
         """Allows one more run after the last, if some faults have only undecided runs. Returns those faults.
 
         A plan may leave no moment in which a correct system can serve, and other plans with the same fault do.
         """
-        families = set() if self._workers.tags else undecided_faults(self.ended)
+        families = set() if self._runner.running else undecided_faults(self.ended)
         if families:
             self._allow_replacement()
         return families
@@ -376,29 +337,45 @@ class Runner:
             self._replacements_left -= 1
             self.runs_left += 1
 
-    def _begin(self, started: StartedRun, observe: Observe | None, settings: Settings) -> bool:
-        """Starts a run, unless the campaign is over or the run does not fit into the budget."""
-        plan = started.plan
+    def _measuring(self, plan: Plan, settings: Settings, observe: Observe | None = None, place: int = 0) -> Job | None:
+        """Returns a job that uses up no seed. It checks the target's claims, unless its plan says that none applies."""
+        expects = plan.expect if plan.expect == [NO_CLAIM] else ()
+        job = self._admitted(plan, settings, observe, expects=expects, is_measuring=True)
+        return job and replace(job, tag=place)
+
+    def _admitted(
+        self,
+        plan: Plan,
+        settings: Settings,
+        observe: Observe | None = None,
+        *,
+        expects: Sequence[object] = (),
+        level: Level | None = None,
+        is_measuring: bool = False,
+    ) -> Job | None:
+        """Returns the job of a plan, unless the campaign is over or the run cannot begin now. Its tag is `level`."""
         if self._is_over:
-            return False
+            return None
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
         fields: dict[str, float | None] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
-        has_situations = (started.level.name if started.level else plan.target.name) in self._run_log.with_situations
+        has_situations = (level.name if level else plan.target.name) in self._run_log.with_situations
         # Only the runs of a table wait for writes that no claim protects. The time of the others is for finding bugs.
-        measures_situation = has_situations and started.is_measuring
-        fills_table = measures_situation or started.level is not None
+        measures_situation = has_situations and is_measuring
+        fills_table = measures_situation or level is not None
         fields["patience"] = recovery_s if fills_table or not recovery_s else None
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
-        observer = partial(EffectsObserver, observe, measures_models=measures_situation)
-        keeping = KeepProofs(settings.keeping, self._run_log.proven, has_situations)
-        arguments = plan, started.expects, settings.runs_root, keeping, observer, study, None
-        execute = judged_run.measure_and_judge if started.is_measuring else judged_run.run_and_judge
-        if not self.budget.admits(plan, self._workers):
-            return False
-        started = replace(started, plan=plan)
-        limits = self.budget.begin(started, plan, self._workers), self._overrun_s(plan)
-        self._workers.begin(started, execute, *arguments, *limits)
-        return True
+        if not self._runner.admits(plan):
+            return None
+        return Job(
+            plan,
+            expects,
+            KeepProofs(settings.keeping, self._run_log.proven, has_situations),
+            partial(EffectsObserver, observe, measures_models=measures_situation),
+            study=study,
+            overrun_s=self._overrun_s(plan),
+            is_measuring=is_measuring,
+            tag=level,
+        )
 
     def _overrun_s(self, plan: Plan) -> float:
         """Returns the CPU time at which a run is ended early. A quota that the user has set replaces it."""
@@ -412,38 +389,30 @@ class Runner:
         declared_s = max((one.recovery_s or 0 for one in self._menus if one.target.name == plan.target.name), default=0)
         return with_deadline(plan, declared_s).recovery
 
-    def _results(self, begin_next: Callable[[], bool]) -> Iterator[Done]:
-        def waits() -> None:
-            self._watch(self.ended, [one.plan for one in self._workers.tags])
-
-        for done in () if self._is_stopped else self.budget.results(self._workers, begin_next, waits):
-            if done.is_stopped or (done.result and done.result.is_abandoned):
-                continue
-            yield done
+    def _results(self, jobs: Iterator[Job | None]) -> Iterator[_Ended]:
+        for job, found in () if self._is_stopped else self._runner.as_completed(jobs):
+            if not found.is_abandoned:
+                yield job, found
             if self._is_stopped:
                 return
 
-    def _record(self, run: Run, done: Done) -> None:
-        self._run_log.add(run, done)
+    def _record(self, run: Run, job: Job, found: JudgedRun) -> None:
+        self._run_log.add(run, job.plan, found)
         if run.is_unexplained_outage:  # the overtime is for reaching a pass
             self._overtime_s = 0
         self._allow_overtime()
-        if run.failures and run.folder and done.tag.plan.cluster.name == "sim":
+        if run.failures and run.folder and job.plan.cluster.name == "sim":
             self.to_replay.append(run)
             if not budget_cpu_s():
                 _reserve(self.to_replay, self.budget)
-        is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
-        self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
+        self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not found.has_exceeded_quota else 0
         culprit, details = blame_for_error(run.problem)
         has_never_started = self._errors == len(self.ended) and culprit == NEVER_STARTED
         if self._errors >= (_FAILED_STARTS_MAX if has_never_started else ERRORS_MAX):
             raise HarnessError(f"{culprit} in {self._errors} runs in a row; last error: {details}")
 
 
-def _measuring(plan: Plan, place: int = 0) -> StartedRun:
-    """Returns a run that checks the target's own claims, unless its plan says that none covers it."""
-    expects = plan.expect if plan.expect == [NO_CLAIM] else ()
-    return StartedRun(place, plan, is_searched=False, expects=expects, is_measuring=True)
+Runner = Invocation
 
 
 def _after_quiet(plan: Plan, recovery_s: float) -> float:
@@ -452,55 +421,32 @@ def _after_quiet(plan: Plan, recovery_s: float) -> float:
     return recovery_s + plan.settle if is_outlasted else recovery_s
 
 
-def _seen_by[Seen](_observe: Observe[Seen] | None, done: Done) -> Seen | None:
+def _seen_by[Seen](_observe: Observe[Seen] | None, found: JudgedRun) -> Seen | None:
     """Returns the result of a run's observer, whose type was lost on the way from the worker."""
-    return cast("Seen | None", effects_of(done).seen)
+    return cast("Seen | None", effects_of(found).seen)
 
 
 # Reduces the failures that a campaign presents, or only replays their runs so that the reports show the messages.
 #
 # A replay takes as long as the run. It therefore comes after the search, and only for one run of each failure.
 
-_log = logging.getLogger("splitbrain")
-
-_WORKER_START = Cost(wall_s=1.0, cpu_s=1.0)
-"""What a new worker needs to import splitbrain."""
+_REPLAY_RUNS = 1.5
+"""The cost of a replay, in runs. Recording the messages makes it slower."""
 
 _RESERVED_SHARE = 0.25
 """The most that the replays may take from the search. A replay can be made later, and the verdict does not need it."""
 
 
-def replay_smallest(
-    record: Record, new: Collection[str], runs_root: Path, workers: int, budget: Budget | None = None
-) -> float:
-    """Replays the best run of each failure, if its folder is among `new` and the budget has room for it.
-
-    If a replay fails, the report still says how to get the messages. Returns the CPU time of the replays.
-    """
-    budget = budget or Budget()
-    unreplayed = {run.folder: run for run in _best_runs(record.runs) if run.folder in new}
-    waiting = deque(unreplayed.values())
-    began_cpu_s = process_cpu_s()
-    with WorkerPool(workers, cleanup_s=TASK_CLEANUP_S) as pool:
-
-        def begin_next() -> bool:
-            while waiting:
-                run = waiting.popleft()
-                running_cpu_s = sum(unreplayed[folder].cpu_s for folder in pool.tags)
-                if budget.affords(_cost([run]) + Cost(cpu_s=running_cpu_s)):
-                    pool.begin(run.folder, record_messages, RunFolder(runs_root / run.folder))
-                    return True
-            return False
-
-        for done in budget.results(pool, begin_next):
-            if not done.is_stopped:
-                del unreplayed[done.tag]
-    for folder in unreplayed:
-        _log.warning(
-            "note: the budget left no time to record the messages of a failure; to get them, run: splitbrain replay %s",
-            runs_root / folder,
-        )
-    return process_cpu_s() - began_cpu_s
+def _replay(runs: Sequence[Run], runs_root: Path, budget: Budget) -> None:
+    """Replays the runs for which the budget has room. The report of any other says how to get the messages."""
+    for run in runs:
+        folder = RunFolder(runs_root / run.folder)
+        if budget.affords(_cost([run])):
+            with explaining("the failure was not replayed", _log.debug):
+                record_messages(folder)
+        else:
+            remedy = f"to get them, run: splitbrain replay {folder.path}"
+            _log.warning("note: the budget left no time to record the messages of a failure; %s", remedy)
 
 
 def _reduce_failures(record: Record, runs_root: Path, jobs: int, follow: Follow | None) -> None:
@@ -518,7 +464,7 @@ def _reduce_failures(record: Record, runs_root: Path, jobs: int, follow: Follow 
 
 
 def _reserve(runs: Sequence[Run], budget: Budget) -> None:
-    """Holds back what `replay_smallest` will cost for some simulated runs."""
+    """Holds back what `_replay` will cost for some simulated runs."""
     if budget.is_limited:
         budget.reserved = _cost(_best_runs(runs)).at_most(budget.limit * _RESERVED_SHARE)
 
@@ -528,4 +474,4 @@ def _best_runs(runs: Sequence[Run]) -> list[Run]:
 
 
 def _cost(runs: Sequence[Run]) -> Cost:
-    return sum((Cost(run.wall_s, run.cpu_s) for run in runs), _WORKER_START)
+    return sum((Cost(run.wall_s, run.cpu_s) for run in runs), Cost()) * _REPLAY_RUNS

@@ -12,8 +12,8 @@ import click
 from splitbrain.harness.basics.errors import HarnessError, RecordingError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import JudgedRun
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.pool import Lost, Task, local_processors, perform
+from splitbrain.harness.batch.judged_run import Job, Keep
+from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.clusters.maelstrom import FOLDER, RECORD
 from splitbrain.harness.documents.commands import SeriesDocument, SeriesRun
 from splitbrain.harness.explaining.runs import execute
@@ -124,28 +124,26 @@ def run_several(
     """
     admit(resolve(plans[0]))
     seeds = len(plans)
-    how = root, Keep.FAILURES, partial(_Observer, store, logs, plans[-1].seed)
-    tasks = (Task(f"seed {each.seed}", run_and_judge, (each, each.expect, *how)) for each in plans)
-    # Real-time runs would compete for CPU time, so they execute one at a time.
-    workers = local_processors() if plans[0].cluster.name == "sim" else 1
+    observe = partial(_Observer, store, logs, plans[-1].seed)
     found, stored = [], {}
-    for run in perform(tasks, min(workers, seeds)):
-        if isinstance(run, Lost):
-            raise HarnessError(f"{run.name}: {run.why}")
-        found.append(replace(run, seen=None))
-        if run.seen.stored:
-            stored[run.result.verdict] = run.seen.stored
-        for line in run.seen.logged:
-            echo(f"seed {run.seed}: {line}", err=True)
-        if not as_json:
-            with saving():
-                _show(run, conditions(plans[run.seed - plans[0].seed]))
+    with runner_for(plans, root) as runner:
+        for job, run in runner.results(Job(plan, keeping=Keep.FAILURES, observe=observe) for plan in plans):
+            if run.error:
+                raise HarnessError(f"seed {run.seed}: {run.problem}") from run.error
+            found.append(replace(run, seen=None))
+            if run.seen.stored:
+                stored[run.result.verdict] = run.seen.stored
+            for line in run.seen.logged:
+                echo(f"seed {run.seed}: {line}", err=True)
+            if not as_json:
+                with saving():
+                    _show(run, conditions(job.plan))
     tally = Tally.of(run.result for run in found)
     worst = tally.verdict(is_enough=tally.passes == seeds)
     _link(store, stored.get(worst))
     failed = tally.count[Verdict.FAIL]
     if as_json:
-        runs = [_to_json(run) for run in sorted(found, key=lambda run: run.seed)]
+        runs = [_to_json(run) for run in found]
         echo(json.dumps(SeriesDocument(verdict=worst.value, exit_code=worst.exit_code, runs=runs)))
     else:
         echo(f"{failed} of {seeds} runs failed" if failed else f"none of {seeds} runs failed")

@@ -1,7 +1,7 @@
 # mypy: disallow-any-explicit
-"""Orders the runs of a gate, executes them in parallel, and reduces the failures that they show."""
+"""Orders the runs of a gate, and reduces the failures that they show."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import partial
@@ -9,11 +9,11 @@ from itertools import product
 from pathlib import Path
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch import judged_run
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, KnownFailure, Violation
-from splitbrain.harness.batch.judged_run import Keep, Observe
+from splitbrain.harness.batch.judged_run import Job, Keep, Observe
 from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
+from splitbrain.harness.batch.runner import Runner, Steps
 from splitbrain.harness.documents.run import Finding
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures import findings
@@ -32,15 +32,12 @@ from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.search.effects import EffectsObserver
 from splitbrain.harness.search.readings import Instruments
 
-# The scheduler that orders the runs of a gate and executes them in parallel.
-#
 # Cases with the same plan share their runs, because checking one more claim is much cheaper than executing another run.
 # Each such group has a `Series` of runs. The series take turns, so that even a small budget covers every plan. In each
 # round, those with the most faults and cases go first, but a series whose cases lack a verdict precedes all others. A
 # failure is remembered as soon as it is counted.
 #
-# Simulated runs use all cores. Runs on real nodes execute afterwards. They execute one at a time, because client
-# latencies are checked.
+# Simulated runs use all cores. Runs on real nodes execute afterwards.
 
 Watch = Callable[[Sequence[CaseStatus], Sequence[Plan]], None]
 """A progress callback. The arguments are the status of each case and the plans in progress."""
@@ -103,21 +100,22 @@ def run_cases(
     An interrupt stops the runs in progress, and is re-raised as `Interrupted`.
     """
     standings = [status_of(case, settings) for case in cases]
-    every = series_of(standings)
     budget = Budget(settings.budget_s, settings.cpu_budget_s)
-    charges = Charges(budget)
-    simulated, real = ([series for series in every if series.is_simulated is kind] for kind in (True, False))
+    turns = _Turns(standings, settings, budget)
     try:
-        # The variations of simulated failures may have waited for the verdicts of real runs.
-        for of_kind, at_once in ((simulated, settings.workers), (real, 1), (simulated, settings.workers)):
-            if _next(of_kind, standings, budget):
-                _exhaust(of_kind, at_once, standings, budget, charges, settings, watch)
+        with Runner(settings.pool(settings.workers), settings.runs_root, budget) as runner:
+            if watch:
+                runner.watch = lambda jobs: watch(standings, [job.tag.planned.plan for job in jobs])
+            for job, run in runner.as_completed(turns.jobs(runner.admits)):
+                turns.count(job, run)
+                if turns.is_decided:
+                    break  # the runs in progress could change nothing
     except KeyboardInterrupt:
         for standing in standings:
             standing.is_interrupted = standing.wants > 0
         _conclude(standings, settings, "the gate was interrupted")
         raise Interrupted(standings) from None
-    _conclude(standings, settings, charges.ending)
+    _conclude(standings, settings, turns.charges.ending)
     try:
         reduce_failures(standings, min(settings.workers, local_processors()), follow)
     except KeyboardInterrupt:
@@ -125,6 +123,16 @@ def run_cases(
     finally:
         _remember(standings, settings)  # the reductions have measured the rates
     return standings
+
+
+def decide(case: Case, settings: Settings) -> Steps[CaseStatus]:
+    """Makes the runs of one case one by one, as an experiment beside others. It has no budget and reduces nothing."""
+    standing = status_of(case, settings)
+    turns = _Turns([standing], settings, Budget())
+    for job in filter(None, turns.jobs(lambda _plan: True)):
+        turns.count(job, (yield job))
+    _conclude([standing], settings, turns.charges.ending)
+    return standing
 
 
 def status_of(case: Case, settings: Settings) -> CaseStatus:
@@ -165,51 +173,52 @@ def _remember(standings: Sequence[CaseStatus], settings: Settings) -> None:
             settings.memory.update(standing)
 
 
-def _exhaust(
-    every: Sequence[Series],
-    at_once: int,
-    standings: Sequence[CaseStatus],
-    budget: Budget,
-    charges: Charges,
-    settings: Settings,
-    watch: Watch | None,
-) -> None:
-    budget.release()
-    with settings.pool(at_once) as workers:
+class _Turns:
+    """Says which series has the next run, and counts the results."""
 
-        def begin_next() -> bool:
-            upcoming = _next(every, standings, budget)
-            if upcoming is None or not budget.admits(upcoming[1].plan, workers):
-                return False
-            series, run = upcoming
-            _begin(series.start(run), workers, budget, settings)
-            return True
+    def __init__(self, standings: Sequence[CaseStatus], settings: Settings, budget: Budget) -> None:
+        self._standings = standings
+        self._settings = settings
+        self._budget = budget
+        self._every = series_of(standings)
+        self._running = 0
+        self.charges = Charges(budget)
 
-        def waits() -> None:
-            if watch:
-                watch(standings, [started.planned.plan for started in workers.tags])
+    @property
+    def is_decided(self) -> bool:
+        return not any(series.wants for series in self._every)
 
-        for done in budget.results(workers, begin_next, waits):
-            started: StartedRun = done.tag
-            if done.is_stopped or (done.result and done.result.is_abandoned):
-                started.series.drop(started)
-            else:
-                seed = started.planned.seed
-                result = replace(done.result, seed=seed) if done.result else JudgedRun.of_exception(seed, done)
-                charges.add(started, result)
-                started.series.end(started, result)
-            _remember(started.series.standings, settings)
-            if not any(series.wants for series in every):
-                return  # the runs in progress could change nothing
+    def jobs(self, admits: Callable[[Plan], bool]) -> Iterator[Job | None]:
+        # The variations of simulated failures may have waited for the verdicts of real runs.
+        for is_simulated in (True, False, True):
+            of_kind = [series for series in self._every if series.is_simulated is is_simulated]
+            while True:
+                series, run = self._next(of_kind) or (None, None)
+                if series and run and admits(run.plan):
+                    self._running += 1
+                    yield _job(series.start(run), self._settings)
+                elif self._running:
+                    yield None
+                else:
+                    break
 
+    def _next(self, every: Sequence[Series]) -> tuple[Series, PlannedRun] | None:
+        """Returns the next run of the most urgent series that has had the fewest. Ties go to the highest weight."""
+        for series in sorted(every, key=lambda series: (-series.urgency, series.started, -series.weight)):
+            run = series.upcoming()
+            if run and self._budget.fits(run.plan) and not any(map(series.waits_for, self._standings)):
+                return series, run
+        return None
 
-def _next(every: Sequence[Series], standings: Sequence[CaseStatus], budget: Budget) -> tuple[Series, PlannedRun] | None:
-    """Returns the next run of the most urgent series that has had the fewest. Ties go to the highest weight."""
-    for series in sorted(every, key=lambda series: (-series.urgency, series.started, -series.weight)):
-        run = series.upcoming()
-        if run and budget.fits(run.plan) and not any(map(series.waits_for, standings)):
-            return series, run
-    return None
+    def count(self, job: Job, run: JudgedRun) -> None:
+        started: StartedRun = job.tag
+        self._running -= 1
+        if run.is_abandoned:
+            started.series.drop(started)
+        else:
+            self.charges.add(started, run)
+            started.series.end(started, replace(run, seed=started.planned.seed))
+        _remember(started.series.standings, self._settings)
 
 
 @dataclass(frozen=True, slots=True)
@@ -247,7 +256,7 @@ class _Keeping:
         return any(entry.names(failure) for entry in self.accepted)
 
 
-def _begin(started: StartedRun, workers: Pool, budget: Budget, settings: Settings) -> None:
+def _job(started: StartedRun, settings: Settings) -> Job:
     standings, run = started.series.standings, started.planned
     cases = [standing.case for standing in standings]
     plan = plan_to_execute(run, standings)
@@ -261,10 +270,8 @@ def _begin(started: StartedRun, workers: Pool, budget: Budget, settings: Setting
     seen = [frozenset(standing.acceptance.occurrences) if standing.wants else None for standing in standings]
     accepted = [entry for standing in standings for entry in standing.known]
     keep = _Keeping(policy if settings.saves_runs else Keep.NONE, [case.name for case in cases], seen, accepted)
-    observe = _OBSERVERS.get(run.purpose)
-    execute = judged_run.measure_and_judge if run.purpose.measures else judged_run.run_and_judge
-    arguments = plan, expects, settings.runs_root, keep, observe, None, subjects if may_prove_fix else None
-    workers.begin(started, execute, *arguments, budget.begin(started, plan, workers))
+    job = Job(plan, expects, keep, _OBSERVERS.get(run.purpose), is_measuring=run.purpose.measures, tag=started)
+    return replace(job, subjects=subjects) if may_prove_fix else job
 
 
 # Reduces the failures that a gate shows.

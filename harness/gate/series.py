@@ -12,7 +12,6 @@ from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
-from splitbrain.harness.batch.pool import Done
 from splitbrain.harness.campaign.recording import summary
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.gate import case, plans
@@ -130,7 +129,7 @@ class Search:
     def learn(self, run: PlannedRun, result: JudgedRun) -> PlannedRun:
         """Notes that a run has ended, and returns it with what the search has learned about it."""
         without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
-        recorded = summary(run.seed, run.plan, Done(run, without_verdicts), Path())
+        recorded = summary(run.plan, without_verdicts, Path())
         effects = result.seen or Effects()
         attempt = self._chooser.accounted(recorded, effects).attempt
         self._unfinished.remove(run.seed)

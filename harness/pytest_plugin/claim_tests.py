@@ -17,10 +17,10 @@ from splitbrain.harness.basics.plugins import printed_expectation
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch import judged_run
 from splitbrain.harness.batch.failure_identity import JudgedRun
-from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.batch.pool import WorkerPool, local_processors
+from splitbrain.harness.batch.judged_run import Job, Keep
+from splitbrain.harness.batch.pool import local_processors
+from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.target import Built
@@ -168,12 +168,10 @@ class RunTest:
         experiment = _admitted(with_overrides(self._fields, fields, Path.cwd()))
         plan = experiment.plan
         expects = [claim.expect.to_json() for claim in claims_of(plan, experiment.target)]
-        with invocation.attributed_to_pytest(), WorkerPool(1) as workers:
-            workers.begin(None, judged_run.run_and_judge, plan, expects, self._runs_root, Keep.TELLING)
-            [done] = workers.done()
-        if done.failure is not None:
-            raise done.failure
-        found: JudgedRun = done.result
+        with invocation.attributed_to_pytest(), runner_for([plan], self._runs_root) as runner:
+            [(_, found)] = runner.results([Job(plan, expects, Keep.TELLING)])
+        if found.error:
+            raise found.error
         self._node.user_properties += [("seed", found.seed), ("operations", found.ops)]
         if found.result.verdict is Verdict.ERROR:
             raise HarnessError(found.result.why)

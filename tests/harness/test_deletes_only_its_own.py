@@ -1,5 +1,6 @@
 """splitbrain removes only what it created, whatever the environment, a name or a link suggests."""
 
+import math
 import os
 import shutil
 import signal
@@ -10,7 +11,7 @@ import pytest
 
 from splitbrain.harness.basics.errors import ClusterError, UsageError
 from splitbrain.harness.batch import builds, machines
-from splitbrain.harness.batch.judged_run import Keep
+from splitbrain.harness.batch.judged_run import Job
 from splitbrain.harness.batch.pool import WorkerDied, WorkerPool
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.clusters.local import cluster
@@ -55,7 +56,7 @@ def own_ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.system
 def test_the_successor_of_a_dead_ray_child_leaves_the_temporary_folder_alone(temporary: Path, tmp_path: Path) -> None:
     file = users_file(temporary)
-    arguments = (builds.parts_of([]), str(tmp_path), PLAN, [], Keep.FAILURES)
+    arguments = (builds.parts_of([]), str(tmp_path), Job(PLAN), math.inf)
     workers = machines._workers()
     try:
         assert machines.run_on_ray_worker(*arguments).failure is None
@@ -69,13 +70,6 @@ def test_the_successor_of_a_dead_ray_child_leaves_the_temporary_folder_alone(tem
     finally:
         workers.__exit__(None, None, None)
         machines._workers.cache_clear()
-
-
-@pytest.mark.system
-def test_packing_a_run_leaves_the_temporary_folder_alone(temporary: Path) -> None:
-    file = users_file(temporary)
-    machines.run_and_pack(PLAN, [], Keep.FAILURES)
-    assert list(temporary.iterdir()) == [file]
 
 
 def test_a_pool_that_was_never_entered_leaves_the_working_directory_alone(

@@ -1,6 +1,7 @@
 """What a worker of a Ray cluster does for a run, and how the run comes back, without Ray."""
 
 import json
+import math
 import os
 import sys
 from collections.abc import Iterator
@@ -11,7 +12,7 @@ import pytest
 
 from splitbrain.harness.basics.errors import ClusterError, UsageError
 from splitbrain.harness.batch import builds, machines
-from splitbrain.harness.batch.judged_run import Keep
+from splitbrain.harness.batch.judged_run import Job, Keep
 from splitbrain.harness.batch.machines import VersionMismatch
 from splitbrain.harness.batch.pool import WorkerDied, WorkerPool
 from splitbrain.harness.plans.plan import Plan, PluginSpec
@@ -29,7 +30,7 @@ def parts() -> Iterator[builds.Parts]:
 
 @pytest.mark.system
 def test_a_kept_run_comes_back_with_its_folder(parts: builds.Parts, tmp_path: Path) -> None:
-    done = machines.run_on_ray_worker(parts, str(tmp_path), PLAN, [], Keep.ALL)
+    done = machines.run_on_ray_worker(parts, str(tmp_path), Job(PLAN, [], Keep.ALL), math.inf)
     assert done.failure is None, done.traceback
     there, packed = done.result
     assert not Path(there.folder).exists()
@@ -45,14 +46,16 @@ def test_a_kept_run_comes_back_with_its_folder(parts: builds.Parts, tmp_path: Pa
 
 @pytest.mark.system
 def test_a_run_that_is_not_kept_brings_no_folder(parts: builds.Parts, tmp_path: Path) -> None:
-    there, packed = machines.run_on_ray_worker(parts, str(tmp_path), PLAN, [], Keep.FAILURES).result
+    there, packed = machines.run_on_ray_worker(parts, str(tmp_path), Job(PLAN, [], Keep.FAILURES), math.inf).result
     assert (there.folder, packed) == ("", b"")
     assert machines._with_local_folder(there, packed, PLAN, tmp_path) == there
     assert not [*tmp_path.iterdir()]
 
 
 def test_a_machine_with_another_version_refuses(tmp_path: Path) -> None:
-    done = machines.run_on_ray_worker({(builds.CODE, "splitbrain"): "0.0.1 (abc)"}, str(tmp_path), PLAN, [], Keep.ALL)
+    done = machines.run_on_ray_worker(
+        {(builds.CODE, "splitbrain"): "0.0.1 (abc)"}, str(tmp_path), Job(PLAN, [], Keep.ALL), math.inf
+    )
     assert isinstance(done.failure, VersionMismatch)
 
 
@@ -66,7 +69,7 @@ def test_a_lost_process_is_raised_for_ray_to_repeat_the_run(
     begin = WorkerPool.begin
     monkeypatch.setattr(WorkerPool, "begin", lose)
     with pytest.raises(WorkerDied, match="exited with code 7"):
-        machines.run_on_ray_worker(parts, str(tmp_path), PLAN, [], Keep.ALL)
+        machines.run_on_ray_worker(parts, str(tmp_path), Job(PLAN, [], Keep.ALL), math.inf)
 
 
 def exit_at_once() -> None:

@@ -3,7 +3,6 @@
 from pathlib import Path
 
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, Violation
-from splitbrain.harness.batch.pool import Done
 from splitbrain.harness.campaign import results
 from splitbrain.harness.campaign.recording import NEWS_MAX, Reached, summary
 from splitbrain.harness.contracts.checker import Anomaly
@@ -39,7 +38,7 @@ def test_each_violated_assertion_is_a_failure_of_its_own() -> None:
     def failures(*subjects: str) -> tuple[Failure, ...]:
         seen = tuple(Violation("always-violated", f"{one} at {at} s", (), one) for at, one in enumerate(subjects))
         result = JudgedRun(1, (Judged("assertions", False, FAIL, "", seen),), "", "", 0, 0.0, 0.0)
-        return summary(1, Plan.build({"target": "raft"}), Done(None, result), Path()).failures
+        return summary(Plan.build({"target": "raft"}), result, Path()).failures
 
     (a, b), (again,) = failures("a", "b", "a"), failures("b")
     assert a.fingerprint != b.fingerprint == again.fingerprint

@@ -1,8 +1,6 @@
 """The failures into which a campaign divides the violations of one run."""
 
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, Violation
@@ -15,8 +13,8 @@ from splitbrain.harness.search.recorded_run import Failure
 def failures(*broken: str) -> tuple[Failure, ...]:
     sightings = tuple(Violation("no-service", f"no node served {f}", (), "", (f,)) for f in broken)
     judged = Judged("works-again", False, Verdict.FAIL, "", sightings)
-    done: Any = SimpleNamespace(result=JudgedRun(1, (judged,), "", "", 0, 0.0, 0.0))
-    return summary(1, Plan.model_validate({"target": "raft", "workload": "register", "seed": 1}), done, Path()).failures
+    run = JudgedRun(1, (judged,), "", "", 0, 0.0, 0.0)
+    return summary(Plan.model_validate({"target": "raft", "workload": "register", "seed": 1}), run, Path()).failures
 
 
 def test_an_outage_of_reads_and_writes_is_one_failure() -> None:

@@ -57,14 +57,14 @@ class Scripted(Pool):
         return [one.tag for one in self._done]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
-        plan = args[0]
+        plan = args[0].plan
         broken = (Violation("command-failed", "it failed", (), "check", ("stock", "points")),)
         fails = "power" in plan.families
         judged = (Judged("held", False, Verdict.FAIL if fails else Verdict.PASS, "", broken * fails),)
         self.plans.append(plan)
         effects = Effects(tuple(AppliedFault(f"{family}-1", family, (Place(),)) for family in plan.families))
         result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), effects, cpu_s=10)
-        if (limit_s := args[-2]) < result.cpu_s:
+        if (limit_s := args[-1]) < result.cpu_s:
             result = replace(result, cpu_s=limit_s, is_abandoned=True)
         self.cpu_s += result.cpu_s
         self._done.append(Done(tag, result))
@@ -101,7 +101,7 @@ def test_a_plan_that_does_not_fit_is_passed_over(tmp_path: Path) -> None:
     settings = Settings(tmp_path, 1, pool=lambda _: pool, cpu_budget_s=35)
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
         runner.measure([short, long, short], None)
-        assert runner.fits(short) and not runner.fits(long)
+        assert runner.budget.fits(short) and not runner.budget.fits(long)
     assert [plan.time for plan in pool.plans] == [10, 10]
 
 
@@ -130,7 +130,7 @@ class InVain(Scripted):
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
         super().begin(tag, function, *args)
-        if "pause" in args[0].families:
+        if "pause" in args[0].plan.families:
             judged = (Judged("held", False, Verdict.INCONCLUSIVE, "no pause was injected"),)
             self._done[-1] = Done(tag, replace(self._done[-1].result, judged=judged, applied=()))
 
@@ -152,7 +152,7 @@ class Unserved(Scripted):
 
     def begin(self, tag, function, *args):
         super().begin(tag, function, *args)
-        if "pause" in args[0].families and self._undecided:
+        if "pause" in args[0].plan.families and self._undecided:
             self._undecided -= 1
             judged = (Judged("held", False, Verdict.INCONCLUSIVE, "no operation succeeded during the pauses"),)
             self._done[-1] = Done(tag, replace(self._done[-1].result, judged=judged))

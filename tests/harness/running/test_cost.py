@@ -8,7 +8,8 @@ import pytest
 
 import splitbrain
 from splitbrain import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch import judged_run
+from splitbrain.harness.batch.judged_run import Job, Keep
 from splitbrain.harness.cli.replay import command as replay
 from splitbrain.harness.clusters.programs import supervisor
 from splitbrain.harness.plans.plan import Plan
@@ -93,5 +94,5 @@ def test_a_run_is_abandoned_at_the_limit_of_its_campaign(tmp_path):
     test = [{"command": "sh -c 'while :; do sleep 0.001; done'", "when": "once"}]
     (tmp_path / "busy.yaml").write_text(json.dumps({"command": "sleep 10000", "port": None, "count": 1, "test": test}))
     plan = Plan.build({"target": str(tmp_path / "busy.yaml"), "time": 3600, "seed": 1})
-    run = run_and_judge(plan, (), tmp_path / "runs", Keep.ALL, cpu_limit_s=1.0)
+    run = judged_run.execute(Job(plan, (), Keep.ALL), tmp_path / "runs", cpu_limit_s=1.0)
     assert (run.is_abandoned, run.folder) == (True, "")

@@ -10,8 +10,8 @@ import pytest
 
 from splitbrain.harness.basics.errors import ClusterError, Unsupported
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.pool import Done
+from splitbrain.harness.batch.failure_identity import JudgedRun
+from splitbrain.harness.batch.judged_run import Job, Keep, execute, run_and_judge
 from splitbrain.harness.campaign import phases
 from splitbrain.harness.campaign.runner import Settings, running
 from splitbrain.harness.history.operation import PHASE, Operation, Type
@@ -162,7 +162,7 @@ def test_each_first_run_but_the_first_has_an_estimate(tmp_path: Path) -> None:
 def test_a_run_that_overruns_is_judged_on_what_it_recorded(tmp_path: Path, bug: dict, verdict: Verdict) -> None:
     nemesis = {"name": "partition", "interval": "1s"}
     plan = Plan.build({"target": {"name": "raft", **bug}, "time": "1h", "nemeses": [nemesis], "seed": 1})
-    run = run_and_judge(plan, ["linearizable"], tmp_path, Keep.NONE, None, None, None, math.inf, 1.0)
+    run = execute(Job(plan, ["linearizable"], overrun_s=1.0), tmp_path)
     [claim] = run.judged
     assert (claim.verdict, run.problem, run.is_abandoned) == (verdict, "", False)
     assert verdict is Verdict.FAIL or (claim.is_outage and "--quota cpu=2s" in claim.why)
@@ -180,7 +180,9 @@ def test_a_system_that_syncs_loses_the_unsynced_files_of_its_first_start(tmp_pat
 def test_a_trial_whose_replies_cannot_be_read_has_a_result_unlike_one_that_broke(tmp_path: Path, monkeypatch) -> None:
     plan = rehearsal_plan(SETS, "set", 1).plan
     failures = [Unsupported("none of 5 responses held a result"), ClusterError("the disk is full")]
-    ended = [Done(SimpleNamespace(seed=place), failure=failure) for place, failure in enumerate(failures)]
+    ended = [
+        (Job(plan, tag=place), JudgedRun(1, (), "", "", 0, 0, 0, error=error)) for place, error in enumerate(failures)
+    ]
     rejected = Readings(SETS.system_with(1), is_flawless=False, wall_s=0)
     with Recorder(tmp_path, "sets") as recorder, running([SETS], recorder, Settings(tmp_path, 1), print) as runner:
         monkeypatch.setattr(runner, "_each", lambda *_: ended)

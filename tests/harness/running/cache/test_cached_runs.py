@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain import UsageError, Verdict
 from splitbrain.harness.basics import plugins
-from splitbrain.harness.batch.judged_run import Keep, measure_and_judge, run_and_judge
+from splitbrain.harness.batch.judged_run import Job, Keep, execute
 from splitbrain.harness.clusters.programs import supervisor
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.plans.experiment import resolve
@@ -36,12 +36,12 @@ def recorded(run: RunFolder) -> list[object]:
 
 
 def test_a_measuring_run_is_the_same_with_a_warm_a_cold_and_no_cache(project, simulated):
-    arguments = plan_of(project), [], project / "runs", Keep.ALL
-    cold = measure_and_judge(*arguments)
+    job, runs = Job(plan_of(project), [], Keep.ALL, is_measuring=True), project / "runs"
+    cold = execute(job, runs)
     with supervisor.take_folder():  # another worker has another directory, and another share of the budget
-        warm = measure_and_judge(*arguments, None, None, None, 100.0)
+        warm = execute(job, runs, cpu_limit_s=100.0)
     assert len(simulated) == 1
-    ordinary = run_and_judge(*arguments)
+    ordinary = execute(Job(job.plan, [], Keep.ALL), runs)
     assert len(simulated) == 2
     assert cold.judged == warm.judged == ordinary.judged
     cold, warm, ordinary = (RunFolder(Path(run.folder)) for run in (cold, warm, ordinary))
@@ -51,13 +51,15 @@ def test_a_measuring_run_is_the_same_with_a_warm_a_cold_and_no_cache(project, si
 
 
 def test_a_failed_measuring_run_is_not_cached(project, cache):
-    assert measure_and_judge(plan_of(project, "false"), [], project / "runs", Keep.NONE).result.verdict is Verdict.FAIL
+    assert (
+        execute(Job(plan_of(project, "false"), [], is_measuring=True), project / "runs").result.verdict is Verdict.FAIL
+    )
     assert not list(cache.glob("*.simulation"))
 
 
 def test_a_damaged_entry_is_replaced_and_an_unusable_cache_is_ignored(project, cache, simulated, monkeypatch):
     def simulations() -> int:
-        assert measure_and_judge(plan, [], project / "runs", Keep.NONE).result.verdict is Verdict.PASS
+        assert execute(Job(plan, [], is_measuring=True), project / "runs").result.verdict is Verdict.PASS
         return len(simulated)
 
     plan = plan_of(project)

@@ -19,7 +19,7 @@ import pytest
 
 from splitbrain import Verdict
 from splitbrain.harness.batch.failure_identity import JudgedRun
-from splitbrain.harness.batch.judged_run import Keep, measure_and_judge, run_and_judge
+from splitbrain.harness.batch.judged_run import Job, Keep, execute
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running import cache, host_files
@@ -156,16 +156,16 @@ def assert_warm_equals_cold(project: Path, seed: int, watched: Dependencies, sim
     look = {"name": "look", "command": [os.path.realpath(sys.executable), "-S", "{folder}/observer.py"], "when": "once"}
     (project / "db.yaml").write_text(json.dumps({"count": 1, "command": "sleep 600", "port": None, "test": [look]}))
     plan = Plan.build({"target": str(project / "db.yaml"), "time": 1, "settle": 0, "seed": seed})
-    arguments = plan, [], project.with_name("runs"), Keep.ALL
+    job, runs = Job(plan, [], Keep.ALL, is_measuring=True), project.with_name("runs")
 
     check_out(tree, first := first_changes(random))
-    measure_and_judge(*arguments)
+    execute(job, runs)
     changes = with_unnoticed_changes(tree, first, watched, random)
     assert 10 < len(changes) - len(first) < CHANGES_PER_ROUND, "the cache notices some changes, but not all"
     simulated.clear()
-    warm = measure_and_judge(*arguments)
+    warm = execute(job, runs)
     assert not simulated, "the cache is warm"
-    assert history_of(warm) == history_of(run_and_judge(*arguments)), changes
+    assert history_of(warm) == history_of(execute(Job(plan, [], Keep.ALL), runs)), changes
 
 
 @pytest.mark.system
