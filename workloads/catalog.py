@@ -30,6 +30,10 @@ class Catalog(BaseWorkload):
     asks_for: ClassVar[Mapping[str, str]] = {"read": "pages", "write": "updates"}
     model: ClassVar[str] = "register"
     _effects: ClassVar = {"read": READ, "write": WRITE}
+    invariants: ClassVar[Mapping[str, str]] = {
+        "monotonic-reads": "no page goes back in time",
+        "converges": "all nodes agree in the end",
+    }
     expectations: ClassVar[Sequence[str]] = (
         "availability",
         "staleness",

@@ -58,7 +58,9 @@ CLAIMS: tuple[Claim, ...] = (
     promise("crdt-timeline-keeps", "no_lost_post", *FAULTS, workload="timeline"),
     promise("crdt-own-posts-seen", "own_posts_seen", *FAULTS, workload="timeline"),
     promise("crdt-posts-in-order", "posts_in_order", *(one for one in FAULTS if one != "clock"), workload="timeline"),
-    promise("crdt-catalog-causal", "causal", *FAULTS, workload="catalog"),
+    # `causal` would not hold: it is causal memory, which a last-writer-wins register gives up in order to converge.
+    promise("crdt-catalog-never-goes-back", "monotonic-reads", *FAULTS, workload="catalog"),
+    promise("crdt-catalog-reads-its-writes", "read-your-writes", *FAULTS, workload="catalog"),
     promise("crdt-dns-loses-nothing", {"lost_writes": 0}, *FAULTS, workload="dns"),
     promise("crdt-dns-never-goes-back", "monotonic-reads", *FAULTS, workload="dns"),
     *(
