@@ -7,7 +7,7 @@ document is read, so a module that only writes documents does not import Pydanti
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Literal, TypeAlias
+from typing import Any, Literal, TypeAlias
 
 Json: TypeAlias = object
 """A JSON value whose form a plugin or a user decides. Unlike `Any`, it must be narrowed before it is used."""
@@ -43,3 +43,15 @@ def checked_by(check: Callable[[Json], Json]) -> object:
     from pydantic import BeforeValidator
 
     return BeforeValidator(check)
+
+
+def omitted_if_none() -> object:
+    """Marks a field of a model that is written only if it has a value."""
+    from pydantic import Field
+
+    return Field(exclude_if=lambda value: value is None)
+
+
+def required_except(*later: str) -> Callable[[dict[str, Any]], None]:
+    """Returns the `json_schema_extra` of a model that writes all fields. Earlier releases lacked the `later` ones."""
+    return lambda schema: schema.update(required=[name for name in schema["properties"] if name not in later])

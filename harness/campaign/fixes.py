@@ -2,28 +2,37 @@
 """Follows up the failures of a campaign: writes them up, and later tests whether they are fixed."""
 
 import logging
+import math
+import shlex
 import shutil
 import subprocess
-from collections.abc import Callable, Iterator, Sequence
+import time
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from splitbrain.harness.basics import plugins
+from splitbrain.harness.basics import plugins, process
 from splitbrain.harness.basics.errors import SplitbrainError, UsageError
+from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import builds
 from splitbrain.harness.batch.attempts import attempts, jobs_for
 from splitbrain.harness.batch.budget import Budget
+from splitbrain.harness.batch.builds import change_in_words
+from splitbrain.harness.batch.evidence import CONFIDENCE, RARER
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.campaign.isolation import at_level, system_of
 from splitbrain.harness.campaign.results import LAST_FAILURE, Finding, findings, has_passed_since, may_repeat
+from splitbrain.harness.campaign.runner import Settings
+from splitbrain.harness.documents.campaign import CampaignDocument
+from splitbrain.harness.documents.commands import VerifyDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Findings
-from splitbrain.harness.failures.findings import is_reduction_enabled
+from splitbrain.harness.failures.findings import budget_cpu_s, is_reduction_enabled
 from splitbrain.harness.failures.plans import SECOND_FAULTS
 from splitbrain.harness.failures.record import FailureRate
-from splitbrain.harness.failures.verify import Verification
+from splitbrain.harness.failures.verify import Verification, consequences
 from splitbrain.harness.plans.experiment import packages_of, resolve
 from splitbrain.harness.plans.loads import default_patience_s
 from splitbrain.harness.plans.plan import Plan, PluginSpec, load
@@ -31,12 +40,14 @@ from splitbrain.harness.plans.targets import ISOLATION
 from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import SearchSpace
+from splitbrain.harness.terminal.progress import Ticker
 
 # Begins `splitbrain test` with its earlier failures, for the system as it is now.
 #
 # The search goes on with new seeds. Without these runs, repeating the command could pass an unrepaired system.
 
-CONFIDENCE = 0.95
+_SEARCH_SHARE_MIN = 0.5
+"""The share of its budget that the search keeps, however long the earlier failures take."""
 
 _log = logging.getLogger("splitbrain")
 
@@ -53,33 +64,53 @@ class EarlierFailures:
     plans: list[Plan] = field(default_factory=list)
 
 
-def retest(
-    spaces: Sequence[SearchSpace],
-    record: Record,
-    runs_root: Path,
-    jobs: int | None,
-    cpu_budget_s: float,
-    follow: Callable[[Verification], object],
-    recovery_s: float = 0,
-) -> EarlierFailures:
-    """Tests whether each unresolved failure is gone. A mere delay is only run again, if the user now allows more time.
+class _Progress(Ticker):
+    verification: Verification | None = None
 
-    `recovery_s` is the time that the user has given. Without it, the time follows from the target.
-    """
+    def line(self) -> str:
+        if (verification := self.verification) is None:
+            return "starting"
+        passes = f": {verification.passed} of {verification.needed} runs have passed" if verification.old else ""
+        return f"testing whether the earlier failure is gone{passes}"
+
+
+def retest(
+    spaces: Sequence[SearchSpace], record: Record, settings: Settings, began_s: float
+) -> tuple[EarlierFailures, Settings]:
+    """Tests whether each unresolved failure is gone. Also returns the settings with what the search may use in all."""
+    with _Progress() as progress:
+        earlier = _retested(spaces, record, settings, progress)
+    if not earlier.verifications:
+        return earlier, settings
+    return earlier, replace(
+        settings,
+        budget_s=_with_share_left(settings.budget_s, time.monotonic() - began_s),
+        cpu_budget_s=_with_share_left(settings.cpu_budget_s, process.total_cpu_s()),
+    )
+
+
+def _with_share_left(limit_s: float, used_s: float) -> float:
+    return max(limit_s, math.ceil(used_s + _SEARCH_SHARE_MIN * limit_s)) if math.isfinite(limit_s) else limit_s
+
+
+def _retested(
+    spaces: Sequence[SearchSpace], record: Record, settings: Settings, progress: _Progress
+) -> EarlierFailures:
+    """A mere delay is only run again, if the user now allows more time."""
     earlier = EarlierFailures()
     named = spaces[0].bounds.families
     second_faults = [family for family in SECOND_FAULTS if named is None or family in named]
-    recovery_s = recovery_s or default_patience_s(spaces[0].recovery_s)
-    for run, plan in earlier_failure_plans(spaces, record, runs_root):
-        folder = RunFolder(runs_root / run.folder)
+    recovery_s = settings.recovery_s or default_patience_s(spaces[0].recovery_s)
+    for run, plan in earlier_failure_plans(spaces, record, settings.runs_root):
+        folder = RunFolder(settings.runs_root / run.folder)
         if recovery_s > plan.recovery and _is_only_late(run, folder):
             earlier.plans.append(plan.model_copy(update={"recovery": recovery_s}))
             continue
         verifications = _verifications(run, folder, plan)
         for verification in verifications:
             verification.second_faults = second_faults
-            follow(verification)
-            _test(verification, jobs_for(plan, jobs), cpu_budget_s)
+            progress.verification = verification
+            _test(verification, settings)
             earlier.verifications.append(verification)
             if verification.failing:
                 earlier.plans.insert(0, _failing_plan(verification, verification.failing))
@@ -102,14 +133,13 @@ def _is_only_late(run: Run, folder: RunFolder) -> bool:
     return all(finding and "delay" in finding["cause"] for finding in told)
 
 
-def _test(verification: Verification, jobs: int, cpu_budget_s: float) -> None:
-    failure = verification.failure
-    with attempts(jobs, failure, others=failure.others_in(verification.build)) as pool:
-        pool.budget = Budget(cpu_s=cpu_budget_s, may_include_start=False)
-        if verification.old:
-            verification.test_new_build(pool)
-        else:
-            verification.look_for_failure(pool)
+def _test(verification: Verification, settings: Settings) -> None:
+    """Each failure may take as much CPU time as its reduction, or as the whole search if that is more."""
+    failure, build = verification.failure, verification.build
+    search_cpu_s = min(settings.cpu_budget_s, settings.budget_s * settings.workers)
+    with attempts(jobs_for(build, settings.workers), failure, others=failure.others_in(build)) as pool:
+        pool.budget = Budget(cpu_s=max(budget_cpu_s(), search_cpu_s), may_include_start=False)
+        verification.test_new_build(pool)
 
 
 def _failing_plan(verification: Verification, failing: Plan) -> Plan:
@@ -143,6 +173,96 @@ def _rate(folder: RunFolder, failure: KnownFailure) -> FailureRate | None:
     except UsageError as problem:
         _log.warning("warning: %s", problem)
         return None
+
+
+# Says whether the earlier failures are gone.
+
+_FIXED, _STILL_FAILING, _UNDECIDED = "fixed", "still failing", "not enough evidence"
+
+
+def with_results(found: CampaignDocument, verifications: Sequence[Verification]) -> CampaignDocument:
+    """Adds the tests of the earlier failures to an answer. A violation in one of them fails the command."""
+    if not verifications:
+        return found
+    found = {**found, "fixes": [_result(verification, found) for verification in verifications]}
+    if any(verification.failing for verification in verifications):
+        return {**found, "verdict": Verdict.FAIL.value, "exit_code": Verdict.FAIL.exit_code}
+    return found
+
+
+def _result(verification: Verification, found: CampaignDocument) -> VerifyDocument:
+    """A failure is not fixed if the search that followed its variations has found it again."""
+    document = verification.to_json()
+    if verification.failing is None and _is_found_again(verification.failure, found):
+        return {**document, "conclusion": _STILL_FAILING, "exit_code": Verdict.FAIL.exit_code}
+    return document
+
+
+def _is_found_again(failure: KnownFailure, found: CampaignDocument) -> bool:
+    """Another claim may have shown the same defect, so only the names of a test or an error can tell two apart."""
+    here = (other for other in found["failures"] if other["here"])
+    return any(other["claim"] == failure.claim or not failure.name for other in here)
+
+
+def retest_outcome(found: CampaignDocument, of_search: str) -> str:
+    """Returns the clause for the first line. `of_search` is the clause about the search alone."""
+    conclusions = [fix["conclusion"] for fix in found.get("fixes", ())]
+    subject = "the earlier failure is" if len(conclusions) == 1 else "the earlier failures are"
+    if not conclusions:
+        return of_search
+    if set(conclusions) != {_FIXED}:
+        unfixed = f"{subject} not shown to be fixed"
+        return f"{unfixed}, but {of_search}" if found["verdict"] == Verdict.PASS.value else unfixed
+    if found["verdict"] == Verdict.PASS.value:
+        return f"{subject} fixed, and {of_search}"
+    return f"no earlier failure recurred, but {of_search}"
+
+
+def retest_rows(
+    found: CampaignDocument, verifications: Sequence[Verification], target: str
+) -> Iterator[tuple[str, str]]:
+    """Yields a label and a text for each line about the earlier failures: the counts before and after the change.
+
+    `target` is the argument of the command.
+    """
+    for fix, verification in zip(found.get("fixes", ()), verifications, strict=True):
+        yield "before", _before(fix)
+        yield "now", _now(verification, fix["conclusion"], has_failed=found["verdict"] == Verdict.FAIL.value)
+        if fix["conclusion"] == _UNDECIDED and verification.old:
+            yield from (("", line) for line in consequences(verification))
+        elif fix["conclusion"] == _FIXED and found["verdict"] == Verdict.PASS.value:
+            claim = ["--claim", printed_checker_name(fix["claim"])] if len(verifications) > 1 else []
+            command = ["splitbrain", "verify", str(verification.folder.path), target, *claim]
+            yield "keep", shlex.join([*command, "--add-to", "claims.yaml"])
+
+
+def _before(fix: VerifyDocument) -> str:
+    old, claim = fix["old"], printed_checker_name(fix["claim"])
+    if not old["failed"]:
+        return f"a run violated {claim}; how often such runs did is unknown, so no number of passes can show a fix"
+    return f"{old['failed']} of {old['runs']} runs of the reduced plan violated {claim}"
+
+
+def _now(verification: Verification, conclusion: str, *, has_failed: bool) -> str:
+    decided = verification.tried - verification.undecided
+    text = f"{decided - verification.passed} of {decided} did"
+    if verification.undecided:
+        undecided = f"{verification.undecided} could not be judged: {verification.why_undecided}"
+        text = f"{text}, and {undecided}" if decided else f"all {undecided}"
+    if verification.has_only_failed_larger_plan:
+        text = f"0 of {verification.passed} did, but a run with more faults or a larger load did"
+    if verification.violation:
+        text = f"run {verification.tried} violated {verification.violation}"
+    if verification.changed_files:
+        text += f" ({change_in_words(verification.changed_files)})"
+    if verification.has_substitutes:
+        text += "; the program did not always reach the same moment, so the faults also came at others"
+    if conclusion == _STILL_FAILING:
+        return f"{text}, {'so it is not fixed' if verification.failing else 'but the search then found a violation'}"
+    if conclusion == _FIXED and not has_failed:
+        confidence = f"{verification.confidence * 100:g} % confidence"
+        return f"{text}; at {confidence}, the failure is gone, or at least {RARER} times rarer"
+    return text
 
 
 # Turns a distinct failure of a campaign into a Markdown report.

@@ -26,9 +26,9 @@ from splitbrain.harness.campaign.coverage import (
     points_tried,
     with_own_options,
 )
+from splitbrain.harness.campaign.fixes import retest_outcome
 from splitbrain.harness.campaign.obstacles import is_impossible
 from splitbrain.harness.campaign.results import UNREPEATABLE
-from splitbrain.harness.campaign.retest import retest_outcome
 from splitbrain.harness.campaign.runner import Settings
 from splitbrain.harness.documents.campaign import CampaignDocument, CampaignFailure, Symptom
 from splitbrain.harness.explaining import cause

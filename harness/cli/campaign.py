@@ -18,7 +18,7 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import machines
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign import fixes, phases, recording, results, retest, runner, tables, written_claims
+from splitbrain.harness.campaign import fixes, phases, recording, results, runner, tables, written_claims
 from splitbrain.harness.campaign.fixes import EarlierFailures
 from splitbrain.harness.campaign.isolation import Survey
 from splitbrain.harness.campaign.phases import Agenda, run_phases
@@ -137,7 +137,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         claims = (is_brief and first_claims(menus)) or list(dict.fromkeys(claims))
         earlier = EarlierFailures()
         if is_brief:
-            earlier, settings = retest.retest_with_progress(menus, before, settings, began)
+            earlier, settings = fixes.retest(menus, before, settings, began)
             # Otherwise, a budget that is smaller than the next run would never get any further.
             settings = replace(settings, finishes_one_run=bool(before.calls) and not changes)
         call = Call(
@@ -203,7 +203,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
                 found["claims_variables"] = generated.variables
     if ending is not None:
         found = _stopped_early(found, ending)
-    found = with_page(retest.with_results(found, earlier.verifications), runs_root)
+    found = with_page(fixes.with_results(found, earlier.verifications), runs_root)
     if as_json:
         echo(json.dumps(found))
     elif is_brief:
@@ -211,7 +211,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         with saving():
             if given["verbose"]:
                 tables.show_answer(found, runs_root)
-            fix_rows = retest.retest_rows(found, earlier.verifications, targets[0])
+            fix_rows = fixes.retest_rows(found, earlier.verifications, targets[0])
             show_brief(found, runs_root, specs[0].name, fix_rows, continuation)
     else:
         show = tables.show_answer if given["verbose"] else show_summary

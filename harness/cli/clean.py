@@ -15,9 +15,10 @@ from splitbrain.harness.basics import invocation, plugins
 from splitbrain.harness.basics.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.cluster import Cluster, HasKinds
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.gate import GateDocument, RememberedFailure
+from splitbrain.harness.documents.gate import GateDocument
 from splitbrain.harness.documents.run import RunDocument
 from splitbrain.harness.documents.run_directory import RunFolder
+from splitbrain.harness.gate.recheck import RememberedFailure
 from splitbrain.harness.running import own_files
 from splitbrain.harness.search import record, recorded_run
 from splitbrain.harness.terminal.output import echo, say
@@ -155,8 +156,8 @@ class _Records:
     def _failure_in(self, run: _Run) -> str:
         """A remembered failure names no directory, so it spares every failed run of its target and seed."""
         for failure in self._failures:
-            if failure["seed"] == run.seed and _may_have_failed(run, failure["target"]):
-                return f"the gate remembers the failure of {failure['case']}"
+            if failure.seed == run.seed and _may_have_failed(run, failure.target):
+                return f"the gate remembers the failure of {failure.case}"
         return ""
 
     def _doubt_about(self, run: _Run) -> str:

@@ -116,7 +116,7 @@ def command(
             _show(document, as_json)
             raise
         regression = _add(claims, verification, named, others) if claims else ""
-        failing = verification.failing if verification.new.runs else None
+        failing = verification.failing if verification.tried else None
         report = _report(failing, pool, runs_root) if failing else ""
         if failing and not report:
             verification.notes.append("the budget left no time for a report of the failing run")
@@ -160,7 +160,7 @@ def _add(claims: Path, verification: Verification, target: Json, others: list[Js
     from splitbrain.harness.plans.stored import StandIns
 
     rate = verification.old
-    if rate is None or not rate.failed or (verification.obstacle and not verification.new.runs):
+    if rate is None or not rate.failed or (verification.obstacle and not verification.tried):
         verification.notes.append(f"no regression test was added to {claims}")
         return ""
     plan = rate.plan_of(verification.build).model_copy(update={"expect": others})

@@ -1,19 +1,14 @@
 """The JSON output of every command other than `run`, `campaign`, `findings`, `gate` and `compare`."""
 
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Literal, NotRequired, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
-from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, between, default, matching
+from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName
 from splitbrain.harness.contracts.checker import AnomalyDocument
-from splitbrain.harness.documents.run import Cause, FailingShare, RunDocument
+from splitbrain.harness.documents.run import FailingShare, RunDocument
 from splitbrain.harness.documents.run_files import MessageDocument, TimelineEntry
-from splitbrain.harness.history.faults import FaultDocument
 
-# What `shrink`, `explain` and `verify` store and print about a failed run.
-
-VARIATIONS_MAX = 1000
-UNRECORDED_REVISION = 3
-"""The revision of the simulators in the only release that stored rates without one."""
+# What `shrink` and `verify` print about a failed run.
 
 SMALLEST_RUN = r"^smallest(-\d+)?$"
 """Matches the name of the directory in which a run keeps the smallest failing run of one of its failures."""
@@ -51,166 +46,6 @@ class ShrinkDocument(RunDocument):
     shrunk: Shrinking
     """`stopped` is true if a limit ended the search, and `errors` counts the tries that ended in one. `plan` is the
     file with the smallest plan, if that has no run of its own."""
-
-
-class ContinuationShare(FailingShare):
-    """The runs that repeated the recorded run until `at_s`, and then continued with other seeds."""
-
-    at_s: float
-
-
-class TellingLineDocument(TypedDict):
-    """A log line or error of the recorded run, and the number of other failing runs that have a similar one."""
-
-    source: str
-    text: str
-    failing: int
-
-
-class ExplanationDocument(TypedDict):
-    """The results of the experiments on a failed run: explanation.json."""
-
-    format: Literal[1]
-    claim: str
-    subject: str
-    sentences: list[str]
-    injected: list[str]
-    needed: list[str]
-    """The smallest subset of the `injected` faults with which the failure was seen."""
-    untested: NotRequired[list[str]]
-    """The faults of `needed` that may be needless, because no replay has decided whether the others suffice."""
-    cause: NotRequired[Cause | None]
-    without_faults: FailingShare
-    with_needed: FailingShare
-    """The result with those faults, or with all if none is needed."""
-    without: dict[str, FailingShare]
-    """The result of omitting each of them."""
-    continuations: list[ContinuationShare]
-    lines: list[TellingLineDocument]
-    failing: int
-    """With `passing`, the runs whose `lines` were compared."""
-    passing: int
-    runs: int
-    is_complete: bool
-    """False if the budget or an interrupt ended the experiments."""
-
-
-class ExplainDocument(ExplanationDocument):
-    """The explanation of a failed run, with the paths of its HTML and Markdown reports."""
-
-    report: str
-    finding: str
-    exit_code: int
-
-
-class FailureRateDocument(TypedDict):
-    """The results of the first `tried` variations of a failing plan."""
-
-    format: Literal[1]
-    claim: str
-    subject: str
-    plan: JsonObject
-    """It lacks the fields that select the build."""
-    revision: Annotated[int, default(UNRECORDED_REVISION)]
-    """The revision of the simulators that measured the rate."""
-    tried: Annotated[int, between(0, VARIATIONS_MAX)]
-    failed: Annotated[int, between(0, VARIATIONS_MAX)]
-    passed: Annotated[int, between(0, VARIATIONS_MAX)]
-    shows_without_success_in_faults: NotRequired[bool]
-    """Whether a variation has shown the failure although no operation succeeded during its faults."""
-
-
-class FailingRunDocument(TypedDict):
-    """A plan that has failed. Times count from the start of its load."""
-
-    plan: JsonObject
-    """It lacks the fields that select the build."""
-    faults: list[FaultDocument]
-    load_s: float
-    violated_s: float
-
-
-class SampleRun(TypedDict):
-    plan: JsonObject
-    """It lacks the fields that select the build."""
-    hash: str
-    """The hash of the run's system calls."""
-
-
-_Runs = Annotated[int, between(0, 100 * VARIATIONS_MAX), default(0)]
-
-
-class FixProgress(TypedDict):
-    """The runs that have not shown a failure since it last occurred."""
-
-    tried: _Runs
-    """The variations of the reduced plan."""
-    passed: _Runs
-    with_known_gap: _Runs
-    """The runs that lack only a success during their faults, which the failure does not need."""
-    tried_as_recorded: _Runs
-    """The further runs, with all faults of the recorded run."""
-    passed_as_recorded: _Runs
-    tried_harder: _Runs
-    """The last runs, with more faults or a larger load."""
-    passed_harder: _Runs
-    has_substitutes: Annotated[bool, default(False)]
-    """Whether the build no longer does what a fault of the plan waits for."""
-
-
-NO_PROGRESS: FixProgress = {
-    "tried": 0,
-    "passed": 0,
-    "with_known_gap": 0,
-    "tried_as_recorded": 0,
-    "passed_as_recorded": 0,
-    "tried_harder": 0,
-    "passed_harder": 0,
-    "has_substitutes": False,
-}
-
-
-class FixRuns(FixProgress):
-    """The runs of a changed build that have not shown the failure."""
-
-    build: str
-    """A hash of the build's settings."""
-    files: dict[str, str]
-    """The hash of each file that the runs have used. The counts are void once one of them changes."""
-    sample: NotRequired[SampleRun]
-    """The counts are void unless this run still makes the same system calls."""
-
-
-Stage = Literal["faults", "rate", "cause", "load"]
-
-
-class FailureRecord(TypedDict):
-    """What replays have shown about one failure of a run."""
-
-    claim: str
-    subject: str
-    name: str
-    """The test or the error that tells this failure from others of its claim and subject. It may be empty."""
-    is_duplicate: bool
-    """Whether something took effect twice."""
-    finished: NotRequired[list[Stage]]
-    """The stages of the reduction that are complete."""
-    tried: NotRequired[list[str]]
-    """A hash of each smaller plan that was tried."""
-    cause: NotRequired[Cause]
-    smallest: NotRequired[FailingRunDocument]
-    run: NotRequired[Annotated[str, matching(SMALLEST_RUN)]]
-    """The directory of the smallest failing run, inside that of the recorded run."""
-    rate: NotRequired[FailureRateDocument]
-    """A plan that fails reliably, and how often."""
-    fix: NotRequired[FixRuns]
-
-
-class FailureRecords(TypedDict):
-    """The records of a run's failures: failures.json."""
-
-    format: Literal[1]
-    failures: list[FailureRecord]
 
 
 class NewBuildRuns(TypedDict):

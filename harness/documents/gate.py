@@ -1,11 +1,9 @@
-"""The result of a gate, and the failures that it remembers for later gates."""
+"""The result of a gate."""
 
-from datetime import date
 from typing import Annotated, Literal, NotRequired, TypedDict
 
-from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, between, checked_by
+from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, between
 from splitbrain.harness.documents.campaign import CrashPoints, NeverHit
-from splitbrain.harness.documents.commands import FailureRateDocument, FixProgress
 from splitbrain.harness.documents.run import Finding
 
 _NUMBER_MAX = (1 << 63) - 1
@@ -187,70 +185,3 @@ class GateDocument(TypedDict):
     never_hit: NotRequired[list[NeverHit]]
     page: NotRequired[str]
     """The path of the gate's page, if it was written."""
-
-
-def _date(text: Json) -> Json:
-    try:
-        date.fromisoformat(str(text))
-    except ValueError:
-        raise ValueError("expected a date in the form YYYY-MM-DD") from None
-    return text
-
-
-class Revision(TypedDict):
-    """A Git commit, and the branch that was checked out. The branch is empty for a detached HEAD."""
-
-    commit: str
-    branch: str
-
-
-class Fix(Revision):
-    """A working tree in which a gate has closed a failure."""
-
-    uncommitted: dict[str, str]
-    """Git's hash of each tracked file that differed from the commit, by its path. That of a deleted file is empty."""
-    settles: list[str]
-    """The commits of the failure's `revisions` to which it applies."""
-
-
-class RememberedFailure(FixProgress):
-    """A file in `gates/failures/`: the run in which a case failed, and what later gates have learned about it.
-
-    It does not hold that run's plan, because a claim's settings may be secret. `seed` and `choice` select it again.
-    """
-
-    format: Literal[1]
-    file: str
-    """The claims file, relative to the directory of the stored failures."""
-    case: str
-    target: str
-    workload: str
-    cluster: str
-    nemeses: list[str]
-    expect: Json
-    found: Annotated[str, checked_by(_date)]
-    seed: Annotated[int, between(0, _NUMBER_MAX)]
-    choice: SearchChoice | None
-    digest: str
-    """That of the run, if it is known. It tells whether an edit of the claim has altered the plan."""
-    anomaly: str
-    subject: str
-    causes: list[str]
-    violation_s: Annotated[float, between(0, _NUMBER_MAX)] | None
-    """The time in the run at which the violation was complete, if it is known."""
-    variation: Annotated[int, between(0, _NUMBER_MAX // 2)]
-    """The number of the first variation that `tried` counts. After a variation has failed, it is that one."""
-    needed: Annotated[int, between(1, _NUMBER_MAX // 2)]
-    """The variations that must pass, unless a rate shows that fewer suffice."""
-    rate: NotRequired[FailureRateDocument]
-    """The reliable plan in the record of the failure, if it was reduced."""
-    message: NotRequired[str]
-    """That of a failed test, without numbers and IDs, or else empty. Absent if it is not known."""
-    must_be_reached: NotRequired[bool]
-    """Whether the subject is an `always` assertion."""
-    samples: NotRequired[list[bool]]
-    """Up to release 0.9, whether each variation had failed. It is ignored, so `needed` variations must pass."""
-    revisions: NotRequired[list[Revision]]
-    """Where the failure was seen. Without any, every branch tries it."""
-    fixes: NotRequired[list[Fix]]
-    """Where it was closed. A checkout that has none of these still tries it."""

@@ -17,7 +17,6 @@ from splitbrain.harness.documents.comparison import (
     SeedFigures,
     TargetFigures,
 )
-from splitbrain.harness.documents.gate import RememberedFailure
 from splitbrain.harness.documents.run import Finding, RunDocument
 
 _NOT_RECORDED = "an earlier release recorded these results"
@@ -71,9 +70,6 @@ def migrate(kind: type, document: Json) -> None:
         _finding(cast("Finding", document))
     elif kind is RunDocument:
         _finding(cast("RunDocument", document).get("finding"))
-    elif kind is RememberedFailure:
-        failure = cast("RememberedFailure", document)
-        failure.setdefault("must_be_reached", failure["anomaly"] == "always-violated")
     elif kind is ComparisonDocument:
         for column in cast("ComparisonDocument", document)["targets"].values():
             _column(column)

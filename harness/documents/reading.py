@@ -1,7 +1,8 @@
 """Reads and validates documents.
 
-The result is the parsed JSON itself, in today's form (`migrations`). Pydantic's copy is not returned,
-because it drops unknown fields, reorders the others, and turns integers into floats.
+A document is declared once: as a model if it has behaviour, and otherwise as a `TypedDict`. For the latter, the result
+is the parsed JSON itself, in today's form (`migrations`). Pydantic's copy is not returned, because it drops unknown
+fields, reorders the others, and turns integers into floats.
 
 A missing or damaged document raises `UnreadableDocument`, which names the first defect.
 
@@ -30,6 +31,7 @@ _EXPECTED = {
     "int_type": "an integer",
     "is_instance_of": "an object",
     "list_type": "a list",
+    "model_type": "an object",
     "none_required": "null",
     "string_type": "a string",
 }
@@ -75,7 +77,7 @@ def parse[Document](kind: type[Document], text: str | bytes, source: str, *, lin
 
 def validate[Document](kind: type[Document], value: Json, source: str) -> Document:
     """Validates parsed JSON, brings it into today's form, and returns it."""
-    from pydantic import ValidationError
+    from pydantic import BaseModel, ValidationError
 
     from splitbrain.harness.documents import migrations
 
@@ -84,6 +86,8 @@ def validate[Document](kind: type[Document], value: Json, source: str) -> Docume
         completed = _adapter(hashable_kind).validate_python(value, strict=True)
     except ValidationError as problem:
         raise UnreadableDocument(f"{source}: {_defect(problem.errors()[0], value)}") from None
+    if isinstance(completed, BaseModel):
+        return cast("Document", completed)
     _add_defaults(value, completed)
     migrations.migrate(kind, value)
     return cast("Document", value)

@@ -52,10 +52,9 @@ def save_smallest(reduction: StoredReduction) -> None:
         if not folder.exchanges.exists():
             record_messages(folder)
         return
-    stored = record.read(folder, failure)
-    taken = {other.get("run") for other in record.read_all(folder)}
+    taken = {other.run for other in record.read_all(folder)}
     names = (_SMALLEST if number == 1 else f"{_SMALLEST}-{number}" for number in count(1))
-    experiment, earlier = resolve(plan), stored.get("run")
+    experiment, earlier = resolve(plan), record.read(folder, failure).run
     if earlier and _has_result_of(RunFolder(folder.path / earlier), experiment.plan):
         return
     free = chain([earlier] if earlier else [], (name for name in names if name not in taken))
@@ -66,7 +65,7 @@ def save_smallest(reduction: StoredReduction) -> None:
         outcome = execute_in(experiment, smallest)
         if failure.occurs_in(outcome.claims):
             runs.record_messages(outcome)
-            record.write(folder, {**stored, "run": name})
+            record.update(folder, failure, run=name)
             return
     except BaseException:
         shutil.rmtree(smallest.path, ignore_errors=True)
@@ -103,11 +102,8 @@ def pass_on(reduction: StoredReduction, run: RunFolder) -> Finding | None:
         return None
     failure = reduction.failure.in_run(run)
     stored = record.read(reduction.folder, reduction.failure)
-    copy = record.read(run, failure)
-    copy["cause"], copy["finished"] = cause, stored.get("finished", [])
-    if "rate" in stored:
-        copy["rate"] = {**stored["rate"], "claim": failure.claim}
-    record.write(run, copy)
+    rate = stored.rate and stored.rate.model_copy(update={"claim": failure.claim})
+    record.update(run, failure, cause=cause, finished=stored.finished, rate=rate)
     return update(run, Reduced(cause), failure.claim, failure.matches)
 
 
@@ -120,7 +116,7 @@ def inherit(folder: RunFolder, earlier: Sequence[RunFolder]) -> None:
             if _violations(run) != _violations(folder):  # it has changed in a way that no file shows
                 return
             for stored in record.read_all(run):
-                if (name := stored.get("run")) and (run.path / name).is_dir():
+                if (name := stored.run) and (run.path / name).is_dir():
                     shutil.copytree(run.path / name, folder.path / name, symlinks=True)
                 record.write(folder, stored)
             return
@@ -154,13 +150,13 @@ def presented(folder: RunFolder, finding: Finding) -> Finding:
         smallest = _saved_smallest(folder, failure)
         if smallest and (told := stored_finding(smallest)):
             return {**told, "claim": finding["claim"], "smallest": smallest.path.name}
-        if cause := record.read(folder, failure).get("cause"):
+        if cause := record.read(folder, failure).cause:
             return Findings.read(folder).revised(Reduced(cause), failure.claim, failure.matches) or finding
     return finding
 
 
 def _saved_smallest(folder: RunFolder, failure: KnownFailure) -> RunFolder | None:
-    name = record.read(folder, failure).get("run")
+    name = record.read(folder, failure).run
     smallest = RunFolder(folder.path / name) if name else None
     return smallest if smallest and smallest.verdict.exists() else None
 

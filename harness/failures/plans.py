@@ -5,8 +5,9 @@ import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import cycle
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
+from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.batch.attempts import Attempt
 from splitbrain.harness.batch.evidence import RunTimes
@@ -15,7 +16,6 @@ from splitbrain.harness.contracts.abilities import Place
 from splitbrain.harness.contracts.aimed_faults import ANY_POINT, TRIGGER
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.documents.commands import FailingRunDocument
 from splitbrain.harness.explaining.cause import NOISE_IN_WORDS
 from splitbrain.harness.history.faults import Effect, FaultDocument, Status, family_of, installed_description
 from splitbrain.harness.plans.experiment import resolve
@@ -31,6 +31,15 @@ BUILD = {"target", "packages"}
 
 _MARGIN_S = 1.0
 """A load goes on for this long after the last event that it needs, which moves once a fault is left out."""
+
+
+class FailingRunDocument(TypedDict):
+    """A plan that has failed, without the fields that select the build. Times count from the start of its load."""
+
+    plan: JsonObject
+    faults: list[FaultDocument]
+    load_s: float
+    violated_s: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -454,8 +463,11 @@ _RESTARTS_RUNS, _RESTART = 2, "50ms"
 _CROWD, _CROWDED_RUNS = 24, 2
 """The clients of the search's smaller crowd. A race that three runs of four show then escapes once in sixteen times."""
 
-_CRASHES, _CRASHED_KEYS = 256, 20
-"""A crash tests only the last few writes. A defect that is left on one key in twenty takes about 80 crashes."""
+CRASHING_RUNS, _CRASHES, _CRASHED_KEYS = 8, 32, 20
+"""A crash tests only the last few writes. A defect that is left on one key in twenty takes about 80 crashes.
+
+Each costs a program a start, so they are spread over several runs, after any of which a budget may end.
+"""
 
 _CRASH_PERIOD_S, _CRASH_S = 0.2, 0.02
 """At the usual 20 requests a second, about one write then precedes each crash."""
@@ -471,23 +483,23 @@ def harder_plans(reduced: Plan, recorded: Plan, expect: Expectation, claimed: Co
     yield _with_longer_load(reduced, recorded)
     if not expect.measures_time:
         yield from _with_more_clients(reduced)
-        yield from _with_frequent_crashes(reduced, claimed)
 
 
-def _with_frequent_crashes(reduced: Plan, claimed: Collection[str]) -> Iterator[Plan]:
-    """Yields a plan that repeats the crashes of a failure several times a second, if it needs no other fault.
+def with_frequent_crashes(reduced: Plan, expect: Expectation, claimed: Collection[str]) -> Plan | None:
+    """Returns a plan that repeats the crashes of a failure several times a second, if it needs no other fault.
 
-    Only a Python store restarts that fast. A program would spend minutes of CPU time on starts, and serve nothing.
+    Only in a simulation does a start take no time.
     """
     are_crashes = all(Effect.RESTARTS in installed_description(family).effects for family in reduced.families)
-    is_store = reduced.cluster.name == "sim" and not issubclass(resolve(reduced).cluster_class, SupervisedCluster)
-    if reduced.script and not reduced.nemeses and are_crashes and is_store and set(reduced.families) <= set(claimed):
-        script = [
-            entry.model_copy(update={"at": round(number * _CRASH_PERIOD_S, 3), "lasts": _CRASH_S, "id": None})
-            for number, entry in zip(range(1, _CRASHES + 1), cycle(without_failover_waits(reduced, 0).script))
-        ]
-        plan = reduced.model_copy(update={"script": script, "faults": [], "time": script[-1].at + _MARGIN_S})
-        yield with_keys(plan, max(keys, _CRASHED_KEYS)) if (keys := keys_of(plan)) else plan
+    is_allowed = set(reduced.families) <= set(claimed) and not expect.measures_time
+    if not (reduced.script and not reduced.nemeses and are_crashes and is_allowed and reduced.cluster.name == "sim"):
+        return None
+    script = [
+        entry.model_copy(update={"at": round(number * _CRASH_PERIOD_S, 3), "lasts": _CRASH_S, "id": None})
+        for number, entry in zip(range(1, _CRASHES + 1), cycle(without_failover_waits(reduced, 0).script))
+    ]
+    plan = reduced.model_copy(update={"script": script, "faults": [], "time": script[-1].at + _MARGIN_S})
+    return with_keys(plan, max(keys, _CRASHED_KEYS)) if (keys := keys_of(plan)) else plan
 
 
 def _with_longer_load(reduced: Plan, recorded: Plan) -> Plan:

@@ -20,7 +20,6 @@ from itertools import count, islice
 
 from pydantic import ValidationError
 
-from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import builds
 from splitbrain.harness.batch.attempts import Attempt, Attempts, try_plan
@@ -30,7 +29,6 @@ from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import SPLITS, STALLS
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.documents.commands import FailureRecord, Stage
 from splitbrain.harness.documents.run import Cause, Delay, FailingShare, Standing, Trial
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.cause import (
@@ -51,7 +49,7 @@ from splitbrain.harness.failures.plans import (
     with_kills,
     with_only_conditions,
 )
-from splitbrain.harness.failures.record import FailureRate
+from splitbrain.harness.failures.record import FailureRate, FailureRecord, Stage
 from splitbrain.harness.history.events import WORKS_AGAIN
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.history import History
@@ -482,21 +480,20 @@ class StoredReduction(Reduction):
         self._stored_smallest = self.smallest
 
     def _restore(self, stored: FailureRecord) -> None:
-        self.finished, self.tried = stored.get("finished", []), stored.get("tried", [])
-        if "cause" in stored:
-            self.trials, self.without = stored["cause"]["trials"], stored["cause"].get("without", {})
-            self.under_only = stored["cause"].get("under_only", {})
-            self.places = stored["cause"].get("conditions", {})
-            self.kill_suffices = stored["cause"].get("kill_suffices", False)
-            self.delay = stored["cause"].get("delay")
+        self.finished, self.tried = stored.finished, stored.tried
+        if cause := stored.cause:
+            self.trials, self.without = cause["trials"], cause.get("without", {})
+            self.under_only = cause.get("under_only", {})
+            self.places = cause.get("conditions", {})
+            self.kill_suffices = cause.get("kill_suffices", False)
+            self.delay = cause.get("delay")
         rate = FailureRate.read(self.folder, self.failure)
         self.rate = rate if rate and rate.revision == REVISION else None
-        if "smallest" in stored:
+        if stored.smallest:
             try:
-                self.smallest = FailingRun.from_json(stored["smallest"], self.recorded.plan)
+                self.smallest = FailingRun.from_json(stored.smallest, self.recorded.plan)
             except ValidationError as problem:
-                file, why = self.folder.path / record.FILE, problem.errors()[0]["msg"]
-                raise UsageError(f"{file} has an invalid plan: {why}; {record.REMEDY}") from None
+                raise record.invalid_plan(self.folder.path / record.FILE, problem) from None
 
     def is_same_build(self) -> bool:
         self.changed = self.changed or builds.changed_since(self.folder)
@@ -510,11 +507,11 @@ class StoredReduction(Reduction):
         if self.changed or not self.trials:
             return
         stored = record.read(self.folder, self.failure)
-        stored["finished"], stored["tried"], stored["cause"] = self.finished, self.tried, self.cause
+        stored.finished, stored.tried, stored.cause = self.finished, self.tried, self.cause
         if self.is_reduced:
-            stored["smallest"] = self.smallest.to_json()
+            stored.smallest = self.smallest.to_json()
         if self.rate and self.rate.failed:
-            stored["rate"] = self.rate.to_json()
+            stored.rate = self.rate.to_json()
         record.write(self.folder, stored)
         if self.smallest is not self._stored_smallest:
             self._stored_smallest = self.smallest

@@ -1,13 +1,13 @@
 # mypy: disallow-any-explicit
 """Verifies a fix, by comparing how often the variations of a failing plan fail before and after a change.
 
-`FixTest` says which runs a changed build must pass. `Verification` makes them for `verify` and `test`, and the gate
-schedules them among its other runs.
+`FixTest` says which runs a changed build must pass, and what follows from each. `Verification` makes them for `verify`
+and `test`, and the gate schedules them among its other runs.
 """
 
 import hashlib
 import math
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property, partial
@@ -18,22 +18,24 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import builds
 from splitbrain.harness.batch.attempts import Attempt, Attempts
 from splitbrain.harness.batch.budget import Budget
-from splitbrain.harness.batch.evidence import RARER, runs_needed
+from splitbrain.harness.batch.evidence import CONFIDENCE, RARER, runs_needed
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.documents.commands import NO_PROGRESS, FixProgress, FixRuns, VerifyDocument
+from splitbrain.harness.documents.commands import VerifyDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures import record
 from splitbrain.harness.failures.new_build import identity
 from splitbrain.harness.failures.plans import (
     BUILD,
+    CRASHING_RUNS,
     SECOND_FAULTS,
     awaited_faults,
     harder_plans,
     with_families,
+    with_frequent_crashes,
     with_substitutes,
 )
-from splitbrain.harness.failures.record import FAILURES_ENOUGH, FailureRate, is_futile
+from splitbrain.harness.failures.record import FAILURES_ENOUGH, FailureRate, FixProgress, FixRuns, SampleRun, is_futile
 from splitbrain.harness.failures.reduction import StoredReduction
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.history import History
@@ -44,7 +46,7 @@ from splitbrain.harness.plans.stored import plan_to_repeat
 from splitbrain.harness.plans.targets import GIVEN_OPTIONS
 from splitbrain.harness.plans.variations import variation
 from splitbrain.harness.running.admission import check_nodes
-from splitbrain.harness.verdicts.rule import Tally
+from splitbrain.harness.verdicts.rule import RunResult
 
 _OLD_BUILD_SHARE = 0.5
 """The share of the budget after which the measurement of the old build ends."""
@@ -76,86 +78,158 @@ class Step(Enum):
     VARIATIONS = auto()
     AS_RECORDED = auto()
     HARDER = auto()
+    CRASHING = auto()
     DONE = auto()
 
 
 _MISSING = {
     Step.AS_RECORDED: "runs with all faults of the recorded run must pass too",
     Step.HARDER: "the runs with a larger load and with a second fault are missing",
+    Step.CRASHING: "the runs with frequent crashes are missing",
 }
 
 
-@dataclass
+@dataclass(kw_only=True)
 class FixTest:
-    """The runs that a changed build must pass. It makes none itself, and keeps its whole state in `progress`.
+    """The runs that a changed build must pass. It makes none itself, and any later command can continue `progress`.
 
     Attributes:
+        old: How often the variations of the old build have failed, if that is known.
         reduced: The plan whose variations must pass.
         recorded: The plan that has found the failure.
-        needed: Returns the number of variations that must pass.
+        claimed: The types of fault that the violated claim allows at any time, or None if it allows no harder plan.
         first: The number of the first variation.
-        harder: Derives the plans that half of a fix would fail from the reduced and the recorded plan.
-        vary: Returns a variation of a plan.
+        enough: The passes that suffice whatever the rate. Without this and a rate, runs can only refute a fix.
+        as_claimed: Gives a harder plan the settings that the claim states.
+        vary: Returns a variation of a plan. Only `variation` itself may move the faults.
+        tries: The runs of this command, of which `passes` have passed.
+        veto: The run that has failed, hung or ended in an error. No number of passes can make up for it.
     """
 
     progress: FixProgress
+    old: FailureRate | None
     reduced: Plan
     recorded: Plan
-    needed: Callable[[], int]
+    expect: Expectation
+    claimed: Collection[str] | None
     first: int
-    harder: Callable[[Plan, Plan], Iterable[Plan]]
+    confidence: float = CONFIDENCE
+    enough: int | None = None
+    as_claimed: Callable[[Plan], Plan] = lambda plan: plan
     vary: Callable[[Plan, int], Plan] = variation
+    tries: int = 0
+    passes: int = 0
+    veto: RunResult | None = None
+    _undecided_as_recorded: int = 0
+
+    @property
+    def needed(self) -> int | None:
+        """The variations that must pass. With substitutes, the undecided runs of the old build would have passed."""
+        if self.old is None:
+            return self.enough
+        runs = self.old.tried if self.progress.has_substitutes else self.old.runs
+        by_rate = runs_needed(self.old.failed, runs, self.confidence, self.excess_undecided)
+        return min(filter(None, (by_rate, self.enough)), default=None)
+
+    @property
+    def excess_undecided(self) -> int:
+        """The undecided variations that may hide the failure.
+
+        They are those beyond the old build's share, or beyond those with a gap that has not hidden it there.
+        """
+        old, new = self.old, self.progress
+        usual = new.tried * (1 - old.runs / old.tried) if old and old.tried and not new.has_substitutes else 0
+        return max(new.tried - new.passed - max(round(usual), new.with_known_gap), 0)
+
+    @property
+    def has_hope(self) -> bool:
+        """Whether further runs of this command may still show a fix. Each excess undecided run asks for more passes."""
+        is_unbounded = self.enough is None and self.excess_undecided >= FAILURES_ENOUGH
+        is_unclear = is_futile(self.passes, self.tries) or self._undecided_as_recorded >= _UNDECIDED_AS_RECORDED_MAX
+        return not (self.veto or is_unbounded or is_unclear)
 
     @property
     def step(self) -> Step:
+        if self.needed is None:
+            return Step.VARIATIONS
         return next((step for step in Step if self._missing_in(step) > 0), Step.DONE)
 
     @property
-    def missing(self) -> int:
-        """The runs that the current step still needs."""
-        return self._missing_in(self.step)
+    def wants(self) -> int:
+        """The runs that the current step still needs, if there is hope."""
+        return max(self._missing_in(self.step), 0) if self.has_hope else 0
+
+    @property
+    def verdict(self) -> Verdict:
+        if self.veto:
+            return self.veto.verdict
+        return Verdict.PASS if self.step is Step.DONE else Verdict.INCONCLUSIVE
 
     def _missing_in(self, step: Step) -> int:
+        progress = self.progress
         match step:
             case Step.VARIATIONS:
-                return self.needed() - self.progress["passed"]
+                return self.needed - progress.passed if self.needed else _AS_RECORDED_IF_UNREACHED - progress.tried
             case Step.AS_RECORDED if self._as_recorded:
-                wanted = _AS_RECORDED_IF_UNREACHED if self.progress["has_substitutes"] else _AS_RECORDED
-                return wanted - self.progress["passed_as_recorded"]
+                wanted = _AS_RECORDED_IF_UNREACHED if progress.has_substitutes else _AS_RECORDED
+                return wanted - progress.passed_as_recorded
             case Step.HARDER:
-                return len(self._harder_plans) - self.progress["tried_harder"]
+                return len(self._harder) - progress.tried_harder
+            case Step.CRASHING if self._crashing and progress.passed_crashing == progress.tried_crashing:
+                return CRASHING_RUNS - progress.tried_crashing  # a system that serves nothing between them gets no more
         return 0
 
     def plans(self) -> Iterator[Plan]:
         """Returns the next plans of the current step. After the last step, they are further variations."""
         progress = self.progress
-        if self.step is Step.HARDER:
-            return iter(self._harder_plans[progress["tried_harder"] :])
-        if self.step is Step.AS_RECORDED and self._as_recorded:
-            return map(partial(self.vary, self._as_recorded), count(progress["tried_as_recorded"]))
-        plan = with_substitutes(self.reduced) if progress["has_substitutes"] else self.reduced
-        return map(partial(self.vary, plan), count(self.first + progress["tried"]))
-
-    def count(self, *, has_passed: bool) -> None:
-        """Counts the run of the next plan, which has not failed. A harder plan that is undecided is not repeated."""
         match self.step:
-            case Step.AS_RECORDED:
-                self.progress["tried_as_recorded"] += 1
-                self.progress["passed_as_recorded"] += has_passed
+            case Step.AS_RECORDED if self._as_recorded:
+                plan, first = self._as_recorded, progress.tried_as_recorded
             case Step.HARDER:
-                self.progress["tried_harder"] += 1
-                self.progress["passed_harder"] += has_passed
+                return iter(self._harder[progress.tried_harder :])
+            case Step.CRASHING if self._crashing:
+                plan, first = self._crashing, progress.tried_crashing
             case _:
-                self.progress["tried"] += 1
-                self.progress["passed"] += has_passed
+                plan = with_substitutes(self.reduced) if progress.has_substitutes else self.reduced
+                first = self.first + progress.tried
+        return map(partial(self.vary, plan), count(first))
 
-    def begins_substitutes(self, injected: Collection[str]) -> bool:
-        """Takes the faults of an undecided run. If it may have waited in vain, the later plans wait for less."""
-        may_have_waited = self.reduced.failover_waits > 0 or not set(awaited_faults(self.reduced)) <= set(injected)
-        if self.progress["has_substitutes"] or self.step is not Step.VARIATIONS or not may_have_waited:
+    def note(self, result: RunResult, injected: Collection[str] = (), *, has_known_gap: bool = False) -> bool:
+        """Counts the run of the next plan, and returns whether the plans that followed it are still wanted.
+
+        `injected` are the IDs of its faults. A harder plan that is undecided is not repeated.
+        """
+        step, progress, has_passed = self.step, self.progress, result.verdict is Verdict.PASS
+        if result.verdict in (Verdict.FAIL, Verdict.ERROR) or result.is_outage:
+            self.veto = result
+        elif not has_passed and step is Step.VARIATIONS and self._may_have_waited_in_vain(injected):
+            progress.has_substitutes = True
             return False
-        self.progress["has_substitutes"] = True
-        return True
+        if result.verdict is Verdict.FAIL:
+            return False
+        self.tries += 1
+        self.passes += has_passed
+        match step:
+            case Step.AS_RECORDED:
+                progress.tried_as_recorded += 1
+                progress.passed_as_recorded += has_passed
+                self._undecided_as_recorded += not has_passed
+            case Step.HARDER:
+                progress.tried_harder += 1
+                progress.passed_harder += has_passed
+            case Step.CRASHING:
+                progress.tried_crashing += 1
+                progress.passed_crashing += has_passed
+            case _:
+                progress.tried += 1
+                progress.passed += has_passed
+                progress.with_known_gap += has_known_gap
+        return self.step is step and self.has_hope
+
+    def _may_have_waited_in_vain(self, injected: Collection[str]) -> bool:
+        if self.progress.has_substitutes or self.needed is None or self.vary is not variation:
+            return False
+        return self.reduced.failover_waits > 0 or not set(awaited_faults(self.reduced)) <= set(injected)
 
     @cached_property
     def _as_recorded(self) -> Plan | None:
@@ -169,37 +243,27 @@ class FixTest:
         return recorded if is_larger or recorded.nemeses != reduced.nemeses else None
 
     @cached_property
-    def _harder_plans(self) -> list[Plan]:
-        plans = self.harder(passable(self.reduced, self.progress), passable(self.recorded, self.progress))
+    def _harder(self) -> list[Plan]:
+        if self.claimed is None:
+            return []
+        reduced, recorded = passable(self.reduced, self.progress), passable(self.recorded, self.progress)
+        plans = map(self.as_claimed, harder_plans(reduced, recorded, self.expect, self.claimed))
         return [plan for plan in plans if not misfit(plan)]
+
+    @cached_property
+    def _crashing(self) -> Plan | None:
+        plan = with_frequent_crashes(passable(self.reduced, self.progress), self.expect, self.claimed or ())
+        return self.as_claimed(plan) if plan and not misfit(self.as_claimed(plan)) else None
 
 
 def passable(plan: Plan, progress: FixProgress) -> Plan:
     """Returns a plan that a fixed program can pass, even if it no longer does what a fault waits for."""
-    return with_substitutes(plan) if progress["has_substitutes"] or awaited_faults(plan) else plan
-
-
-def excess_undecided(old: FailureRate, progress: FixProgress) -> int:
-    """Returns the undecided runs of the new build that may hide the failure.
-
-    They are those beyond the old build's share, or beyond those with a gap that has not hidden it there.
-    """
-    usual = progress["tried"] * (1 - old.runs / old.tried) if old.tried and not progress["has_substitutes"] else 0
-    return max(progress["tried"] - progress["passed"] - max(round(usual), progress["with_known_gap"]), 0)
-
-
-def passes_needed(old: FailureRate, progress: FixProgress, confidence: float) -> int | None:
-    """Returns the number of variations that the new build must pass, or None if the old build was not seen to fail.
-
-    With substitutes, a run passes that would have been undecided. Such runs of the old build then count too.
-    """
-    runs = old.tried if progress["has_substitutes"] else old.runs
-    return runs_needed(old.failed, runs, confidence, excess_undecided(old, progress))
+    return with_substitutes(plan) if progress.has_substitutes or awaited_faults(plan) else plan
 
 
 @dataclass(slots=True)
 class Verification:
-    """The state of a verification. `build` has the new target, and `new` counts its runs.
+    """The state of a verification. `build` has the new target, and `test` counts its runs in `progress`.
 
     `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
     `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
@@ -214,22 +278,18 @@ class Verification:
     confidence: float
     stage: str = "starting"
     old: FailureRate | None = None
-    tried: int = 0
-    passed: int = 0
     failing: Plan | None = None
-    why_undecided: str = ""
-    undecided: int = 0
+    why_undecided: str = "it was undecided in an earlier command"
     violation: str = ""
     obstacle: str = ""
     notes: list[str] = field(default_factory=list)
     assumptions: Sequence[str] = ()
     found_by: Plan | None = None
     second_faults: Collection[str] = SECOND_FAULTS
-    new: Tally[Attempt] = field(default_factory=Tally, init=False)
+    test: FixTest | None = field(default=None, init=False)
+    progress: FixProgress = field(default_factory=FixProgress, init=False)
     changed_files: Sequence[str] = field(default=(), init=False)
     has_changed: bool = field(default=False, init=False)
-    _undecided_as_recorded: int = field(default=0, init=False)
-    _progress: FixProgress = field(default_factory=NO_PROGRESS.copy, init=False)
 
     def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
         """Measures until there is a conclusion or a budget is spent. The state stays valid after an interrupt."""
@@ -240,22 +300,12 @@ class Verification:
                 self.why_undecided = attempt.why
             if attempt.failed and not self.has_changed:
                 self.failing = self.failing or attempt.plan
-        if self.failing or self.obstacle:
-            return
-        if self.old and self.old.failed:
+        if not (self.failing or self.obstacle) and (self._rate or self.changed_files):
             self.test_new_build(pool)
-        elif self.changed_files:
-            self.look_for_failure(pool)
 
-    def look_for_failure(self, pool: Attempts) -> None:
-        """Runs a build without a rate to compare it with. No number of passes shows a fix, but a failure refutes it."""
-        self._compare_builds()
-        self.stage = "new build"
-        plan = self.passable(self._recorded_plan())
-        for attempt in _within_budget(pool, (variation(plan, number) for number in range(_AS_RECORDED_IF_UNREACHED))):
-            self._note_new(attempt)
-            if self.new.veto:
-                return
+    @property
+    def _rate(self) -> FailureRate | None:
+        return self.old if self.old and self.old.failed else None
 
     def _compare_builds(self) -> None:
         self.changed_files = builds.changed_since(self.folder)
@@ -266,95 +316,50 @@ class Verification:
         return plan_to_repeat(self.folder)
 
     def test_new_build(self, pool: Attempts) -> None:
-        """Runs the new build against the rate in `old`, beginning where an earlier command has stopped."""
-        assert self.old is not None, "the rate of the old build is known"
+        """Runs the new build, beginning where an earlier command has stopped. Without a rate, it can only fail."""
         self._compare_builds()
-        plan = self.old.plan_of(self.build)
-        if why := misfit(plan):
+        old, recorded = self._rate, self._without_idle_faults(self._recorded_plan())
+        reduced = old.plan_of(self.build) if old else passable(recorded, self.progress)
+        if why := misfit(reduced):
             self.obstacle = f"the faults of the failure do not fit the new build: {why}"
             return
         self.stage = "new build"
-        self._progress = runs = earlier_fix_runs(self.folder, self.failure, self.build, self.old, pool)
-        for number in range(runs["tried"]):
-            verdict = Verdict.PASS if number < runs["passed"] else Verdict.INCONCLUSIVE
-            self._note_new(Attempt(plan, verdict, why="it was undecided in an earlier command"))
-        first, recorded = self.old.next_variation, self._without_idle_faults(self._recorded_plan())
-        test = FixTest(runs, plan, recorded, lambda: self.needed or 0, first, self._harder_plans)
-        while test.missing and self._has_hope and self._take_step(pool, test, runs):
+        if old:
+            self.progress = _earlier_runs(self.folder, self.failure, self.build, old, pool)
+        self.test = test = FixTest(
+            progress=self.progress,
+            old=old,
+            reduced=reduced,
+            recorded=recorded,
+            expect=Expectation.parse(self.failure.expect),
+            claimed=self._claimed_faults(reduced),
+            first=old.next_variation if old else 0,
+            confidence=self.confidence,
+        )
+        while test.wants and self._take_step(pool, test):
             pass
-        if self.new.veto:
-            discard_fix_runs(self.folder, self.failure)
-        elif test.step in _MISSING:
-            self.obstacle = _MISSING[test.step] + ("" if pool.budget.within() else ": give it a larger budget")
+        if test.veto and record.read(self.folder, self.failure).fix:  # the passes of this build are void
+            record.update(self.folder, self.failure, fix=None)
+        self.obstacle = self._obstacle_of(test)
 
-    def _take_step(self, pool: Attempts, test: FixTest, runs: FixRuns) -> bool:
+    def _take_step(self, pool: Attempts, test: FixTest) -> bool:
         """Makes the runs that the current step lacks, and returns whether the budget had room for any."""
-        assert self.old is not None, "the rate of the old build is known"
-        step, has_run = test.step, False
-        for attempt in _within_budget(pool, islice(test.plans(), test.missing)):
+        has_run = False
+        for attempt in pool.of(takewhile(lambda _: pool.budget.within(), islice(test.plans(), test.wants))):
             has_run = True
-            is_undecided = attempt.verdict is Verdict.INCONCLUSIVE and not attempt.is_outage
-            if is_undecided and test.begins_substitutes(attempt.injected):
-                break
-            self._undecided_as_recorded += step is Step.AS_RECORDED and not attempt.passed
-            is_veto = attempt.is_valid and Tally.of([attempt]).veto
-            if step is Step.VARIATIONS or is_veto or not self._has_hope:
-                self._note_new(attempt)
-            if not self.new.veto:
-                test.count(has_passed=attempt.passed)
-                runs["with_known_gap"] += step is Step.VARIATIONS and self.old.could_have_shown_failure(attempt)
-                store_fix_runs(self.folder, self.failure, runs, attempt)
-            if test.step is not step or not self._has_hope:
+            self._remember(attempt)
+            is_impossible = not attempt.is_valid and test.step is not Step.VARIATIONS  # that is no error of the build
+            verdict = Verdict.INCONCLUSIVE if is_impossible else attempt.verdict
+            result = RunResult(verdict, attempt.why, attempt.is_outage)
+            has_known_gap = test.old is not None and test.old.could_have_shown_failure(attempt)
+            goes_on = test.note(result, attempt.injected, has_known_gap=has_known_gap)
+            if isinstance(self.progress, FixRuns) and not test.veto:
+                _store_runs(self.folder, self.failure, self.progress, attempt)
+            if not goes_on:
                 break
         return has_run
 
-    @property
-    def _has_hope(self) -> bool:
-        """Whether further runs may still show a fix."""
-        is_unclear = is_futile(self.passed, self.tried) or self.excess_undecided >= FAILURES_ENOUGH
-        return not (self.new.veto or is_unclear or self._undecided_as_recorded >= _UNDECIDED_AS_RECORDED_MAX)
-
-    def _harder_plans(self, reduced: Plan, recorded: Plan) -> Iterator[Plan]:
-        """They have only the faults that the target's violated claim covers."""
-        claims = [claim for claim in resolve(reduced).offer.claims if claim.id == self.failure.claim]
-        claimed = [
-            family
-            for family in (*self.second_faults, *reduced.families)
-            if any(claim.speaks_for(reduced.workload.name, [*reduced.families, family]) for claim in claims)
-        ]
-        return harder_plans(reduced, recorded, Expectation.parse(self.failure.expect), claimed)
-
-    def _recorded_plan(self) -> Plan:
-        """Returns the plan of the recorded run for the new build."""
-        recorded = self.failure.checked_by(self.found_by or self._recorded)
-        fields = {name: value for name, value in self.build if name in (*BUILD, "nodes", "names")}
-        return recorded.model_copy(update=fields)
-
-    def passable(self, plan: Plan) -> Plan:
-        return passable(self._without_idle_faults(plan), self._progress)
-
-    def _without_idle_faults(self, plan: Plan) -> Plan:
-        """No run passes with a type of fault that has no effect. It is left out, unless the failure may need it."""
-        needed = self.old.plan_of(self.build).families if self.old else plan.families
-        idle = _families_without_effect(self.folder).difference(needed)
-        return with_families(plan, set(plan.families) - idle) if idle else plan
-
-    @property
-    def has_only_failed_larger_plan(self) -> bool:
-        """Whether the reduced plan has passed, and only a run with more faults or a larger load has failed."""
-        return self.failing is not None and self.needed is not None and self.passed >= self.needed
-
-    @property
-    def passes_of_larger_plans(self) -> int:
-        return self._progress["passed_as_recorded"] + self._progress["passed_harder"]
-
-    @property
-    def has_substitutes(self) -> bool:
-        return self._progress["has_substitutes"]
-
-    def _note_new(self, attempt: Attempt) -> None:
-        self.new.add(attempt, attempt)
-        self.tried, self.passed = self.new.runs, self.new.passes
+    def _remember(self, attempt: Attempt) -> None:
         if attempt.passed:
             self.assumptions = self.assumptions or attempt.assumptions
         elif attempt.failed:
@@ -363,12 +368,69 @@ class Verification:
             self.failing = attempt.plan.model_copy(update={"expect": [attempt.violated]})
             self.violation = attempt.why
         else:
-            self.undecided += 1
             self.why_undecided = attempt.why
-            if attempt.verdict is Verdict.ERROR:
-                self.obstacle = "a run ended in an error: remove its cause, and run this command again"
-            elif attempt.is_outage:
-                self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
+
+    def _obstacle_of(self, test: FixTest) -> str:
+        last = "" if self.undecided else f"; the last run: {self.why_undecided}"
+        if test.veto and test.veto.verdict is Verdict.ERROR:
+            return f"a run ended in an error: remove its cause, and run this command again{last}"
+        if test.veto and test.veto.is_outage:
+            return f"the failure may only have changed its form, so further passes would prove nothing{last}"
+        if test.veto or test.step not in _MISSING:
+            return ""
+        return _MISSING[test.step] + (last if not test.has_hope else ": give it a larger budget")
+
+    def _claimed_faults(self, reduced: Plan) -> list[str]:
+        """Returns the types of fault that the target's violated claim covers together with those of the failure."""
+        claims = [claim for claim in resolve(reduced).offer.claims if claim.id == self.failure.claim]
+        return [
+            family
+            for family in (*self.second_faults, *reduced.families)
+            if any(claim.speaks_for(reduced.workload.name, [*reduced.families, family]) for claim in claims)
+        ]
+
+    def _recorded_plan(self) -> Plan:
+        """Returns the plan of the recorded run for the new build."""
+        recorded = self.failure.checked_by(self.found_by or self._recorded)
+        fields = {name: value for name, value in self.build if name in (*BUILD, "nodes", "names")}
+        return recorded.model_copy(update=fields)
+
+    def passable(self, plan: Plan) -> Plan:
+        return passable(self._without_idle_faults(plan), self.progress)
+
+    def _without_idle_faults(self, plan: Plan) -> Plan:
+        """No run passes with a type of fault that has no effect. It is left out, unless the failure may need it."""
+        needed = self.old.plan_of(self.build).families if self.old else plan.families
+        idle = _families_without_effect(self.folder).difference(needed)
+        return with_families(plan, set(plan.families) - idle) if idle else plan
+
+    @property
+    def tried(self) -> int:
+        """The variations of the new build, and any run of it that has failed."""
+        return self.progress.tried + bool(self.test and self.failing)
+
+    @property
+    def passed(self) -> int:
+        return self.progress.passed
+
+    @property
+    def undecided(self) -> int:
+        return self.progress.tried - self.progress.passed
+
+    @property
+    def needed(self) -> int | None:
+        if self.test:
+            return self.test.needed
+        return runs_needed(self.old.failed, self.old.runs, self.confidence) if self.old else None
+
+    @property
+    def has_only_failed_larger_plan(self) -> bool:
+        """Whether the reduced plan has passed, and only a run with more faults or a larger load has failed."""
+        return self.failing is not None and self.needed is not None and self.passed >= self.needed
+
+    @property
+    def has_substitutes(self) -> bool:
+        return self.progress.has_substitutes
 
     def _old_runs(self, pool: Attempts) -> Iterator[Attempt]:
         """Measures the old build, unless the stored rate suffices or the run's plan no longer names that build."""
@@ -427,19 +489,11 @@ class Verification:
         return False
 
     @property
-    def excess_undecided(self) -> int:
-        return excess_undecided(self.old, self._progress) if self.old else 0
-
-    @property
-    def needed(self) -> int | None:
-        return passes_needed(self.old, self._progress, self.confidence) if self.old else None
-
-    @property
     def verdict(self) -> Verdict:
         if self.failing:
             return Verdict.FAIL
-        has_enough = self.passed >= (self.needed or math.inf)
-        return self.new.verdict(is_enough=has_enough and not self.obstacle)
+        verdict = self.test.verdict if self.test else Verdict.INCONCLUSIVE
+        return Verdict.INCONCLUSIVE if self.obstacle and verdict is Verdict.PASS else verdict
 
     @property
     def activity(self) -> str:
@@ -451,10 +505,23 @@ class Verification:
         return "failing in another way" if self.violation else _CONCLUSIONS.get(self.verdict, "not enough evidence")
 
     def lines(self) -> Iterator[str]:
-        return verification_lines(self)
+        """Yields the measurements, and what follows from them."""
+        yield from _measurements(self)
+        yield from consequences(self)
+        yield from self.notes
 
     def to_json(self) -> VerifyDocument:
-        return verification_json(self)
+        """Returns the object that `verify --json` prints."""
+        return {
+            "conclusion": self.conclusion,
+            "exit_code": self.verdict.exit_code,
+            "claim": self.failure.claim,
+            "confidence": self.confidence,
+            "old": {"failed": self.old.failed if self.old else 0, "runs": self.old.runs if self.old else 0},
+            "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
+            "lines": list(self.lines()),
+            "run": str(self.folder.path),
+        }
 
 
 def misfit(plan: Plan) -> str:
@@ -472,22 +539,11 @@ def _families_without_effect(folder: RunFolder) -> set[str]:
     return {fault.family for fault in faults} - {fault.family for fault in faults if fault.applied}
 
 
-def _within_budget(pool: Attempts, plans: Iterable[Plan]) -> Iterator[Attempt]:
-    return pool.of(takewhile(lambda _: pool.budget.within(), plans))
-
-
-# States the measurements of a verification and its conclusion, in words and as JSON.
-
-
-def verification_lines(verification: Verification) -> Iterator[str]:
-    """Yields the measurements, and what follows from them."""
-    yield from _measurements(verification)
-    yield from consequences(verification)
-    yield from verification.notes
+# States the measurements of a verification and its conclusion in words.
 
 
 def _measurements(verification: Verification) -> Iterator[str]:
-    old = verification.old
+    old, new = verification.old, verification.progress
     failed, runs = (old.failed, old.runs) if old else (0, 0)
     tried, undecided = verification.tried, verification.undecided
     if failed:
@@ -507,7 +563,7 @@ def _measurements(verification: Verification) -> Iterator[str]:
         yield "new build: no run has ended"
     if verification.has_substitutes:
         yield "the new build did not always make the call that a fault was aimed at, so the fault also hit other calls"
-    if passes := verification.passes_of_larger_plans:
+    if passes := new.passed_as_recorded + new.passed_harder + new.passed_crashing:
         yield f"new build: {passes} more passed with more faults or a larger load"
     if undecided:
         which = f"new build: {undecided} of {tried} runs" if tried else f"{undecided} more"
@@ -525,11 +581,11 @@ def consequences(verification: Verification) -> Iterator[str]:
         if not verification.tried:
             yield "these counts are stored; fix the system, and run this command again"
     elif verification.obstacle:
-        yield verification.obstacle
+        yield from verification.obstacle.splitlines()
     elif verification.old is None or not verification.old.failed:
         remedy = "restore the old build" if verification.changed_files else "give it a larger budget"
         yield f"to measure the old build, {remedy} and run this command again"
-    elif verification.excess_undecided:
+    elif verification.test and verification.test.excess_undecided:
         yield "more runs are inconclusive than with the old build, and they may hide the failure"
         yield f"{verification.needed} runs must therefore pass for {confidence}"
     else:
@@ -538,55 +594,30 @@ def consequences(verification: Verification) -> Iterator[str]:
             yield "fewer will do once the old build has failed more often: verify it with a larger budget"
 
 
-def verification_json(verification: Verification) -> VerifyDocument:
-    """Returns the object that `verify --json` prints."""
-    old = verification.old
-    return {
-        "conclusion": verification.conclusion,
-        "exit_code": verification.verdict.exit_code,
-        "claim": verification.failure.claim,
-        "confidence": verification.confidence,
-        "old": {"failed": old.failed if old else 0, "runs": old.runs if old else 0},
-        "new": {"tried": verification.tried, "passed": verification.passed, "needed": verification.needed},
-        "lines": list(verification_lines(verification)),
-        "run": str(verification.folder.path),
-    }
-
-
 # Keeps the runs of a changed build in the record of a failure, so that the next command goes on from them.
 #
 # They are kept only for simulated programs, whose build can be shown to be the same: no file that the runs have read
 # has changed, and an exact replay of one run makes the same system calls. That replay notices a file that was added.
 
 
-def earlier_fix_runs(
-    folder: RunFolder, failure: KnownFailure, build: Plan, rate: FailureRate, pool: Attempts
-) -> FixRuns:
+def _earlier_runs(folder: RunFolder, failure: KnownFailure, build: Plan, rate: FailureRate, pool: Attempts) -> FixRuns:
     """Returns the stored runs of the same build with the same plan, or else no runs."""
     settings = _digest(build, rate)
-    stored = record.read(folder, failure).get("fix")
-    is_alike = stored and stored["build"] == settings and not builds.changed_files(stored["files"])
-    if stored and is_alike and (sample := stored.get("sample")):
-        plan = rate.model_copy(update={"plan": sample["plan"]}).plan_of(build)
-        if [attempt.calls_hash for attempt in pool.of([plan])] == [sample["hash"]]:
+    stored = record.read(folder, failure).fix
+    if stored and stored.sample and stored.build == settings and not builds.changed_files(stored.files):
+        plan = rate.model_copy(update={"plan": stored.sample.plan}).plan_of(build)
+        if [attempt.calls_hash for attempt in pool.of([plan])] == [stored.sample.hash]:
             return stored
-    return {**NO_PROGRESS, "build": settings, "files": {}}  # type: ignore[typeddict-item]  # it has no sample
+    return FixRuns(build=settings, files={})
 
 
-def store_fix_runs(folder: RunFolder, failure: KnownFailure, runs: FixRuns, latest: Attempt) -> None:
+def _store_runs(folder: RunFolder, failure: KnownFailure, runs: FixRuns, latest: Attempt) -> None:
     """Stores counts that include the `latest` run."""
-    if not latest.calls_hash:
-        return
-    runs["files"] |= latest.files
-    runs.setdefault("sample", {"plan": latest.plan.model_dump(mode="json", exclude=BUILD), "hash": latest.calls_hash})
-    record.write(folder, {**record.read(folder, failure), "fix": runs})
-
-
-def discard_fix_runs(folder: RunFolder, failure: KnownFailure) -> None:
-    """Forgets the passes of a build that has since failed or hung."""
-    stored = record.read(folder, failure)
-    if stored.pop("fix", None):
-        record.write(folder, stored)
+    if latest.calls_hash:
+        plan = latest.plan.model_dump(mode="json", exclude=BUILD)
+        runs.files |= latest.files
+        runs.sample = runs.sample or SampleRun(plan=plan, hash=latest.calls_hash)
+        record.update(folder, failure, fix=runs)
 
 
 def _digest(build: Plan, rate: FailureRate) -> str:

@@ -350,11 +350,12 @@ class CaseStatus(CaseRuns):
         self.wall_s += trial.wall_s
         self.virtual_s += trial.virtual_s
         self.experiments.effort = max(self.experiments.effort, run.effort)
-        if run.purpose is Purpose.TRIAL:
+        if run.purpose in (Purpose.TRIAL, Purpose.SAMPLE):
             self.uncounted += 1
         else:
             self._note_observations(trial, judged, run)
             self._note_result(trial, judged, run)
+        if run.purpose is not Purpose.TRIAL:
             for recheck in [varied] if varied else self.rechecks:
                 self._note_evidence(recheck, trial, judged, run)
 

@@ -26,14 +26,13 @@ from splitbrain.harness.documents.gate import (
     FollowUp,
     GateDocument,
     Objection,
-    RememberedFailure,
     ViolationDocument,
 )
 from splitbrain.harness.gate import mishaps
 from splitbrain.harness.gate.baseline import Accepted, Counterexample
 from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.gate.claims_file import Case
-from splitbrain.harness.gate.recheck import Recheck, State, as_known_failure, id_of
+from splitbrain.harness.gate.recheck import Recheck, RememberedFailure, State
 from splitbrain.harness.gate.terminal import run_count
 from splitbrain.harness.gate.wording import entry_name
 from splitbrain.harness.history.events import COMMAND, CRASH, Properties, Property
@@ -84,16 +83,16 @@ def _rechecked(recheck: Recheck) -> EarlierFailure:
 def untried_failure(failure: RememberedFailure, why: str, file: Path | None = None) -> EarlierFailure:
     """Returns a remembered failure as unseen. `file` is where it stays for later gates."""
     result: EarlierFailure = {
-        "case": failure["case"],
-        "anomaly": failure["anomaly"],
-        "found": failure["found"],
-        "seed": failure["seed"],
+        "case": failure.case,
+        "anomaly": failure.anomaly,
+        "found": failure.found,
+        "seed": failure.seed,
         "state": State.UNSEEN.value,
         "why": why,
     }
     if file:
-        result |= {"file": str(file), "id": id_of(failure, file)}
-    if name := as_known_failure(failure).name:
+        result |= {"file": str(file), "id": failure.id_in(file)}
+    if name := failure.known.name:
         result["name"] = name
     return result
 

@@ -22,24 +22,14 @@ from splitbrain.harness.basics import files
 from splitbrain.harness.basics.errors import RecordingError, UsageError
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.gate import EarlierFailure, Fix, RememberedFailure, Revision
+from splitbrain.harness.documents.gate import EarlierFailure
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures.record import FailureRate
 from splitbrain.harness.gate import document
 from splitbrain.harness.gate.baseline import Counterexample
 from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.gate.claims_file import Case
-from splitbrain.harness.gate.recheck import (
-    VARIATIONS,
-    State,
-    as_known_failure,
-    failure_hash,
-    failure_of,
-    id_of,
-    is_still_claimed,
-    record_what_failed,
-    void_passes,
-)
+from splitbrain.harness.gate.recheck import Fix, RememberedFailure, Revision, State, failure_of
 from splitbrain.harness.plans import migrations
 
 _REVISIONS_MAX = 16
@@ -77,16 +67,16 @@ class Memory:
     @property
     def failures(self) -> list[RememberedFailure]:
         """The failures, newest first."""
-        return sorted(self._failures.values(), key=lambda failure: failure["found"], reverse=True)
+        return sorted(self._failures.values(), key=lambda failure: failure.found, reverse=True)
 
     def without_runs(self, not_run: Collection[str]) -> list[EarlierFailure]:
         """Lists the failures that the gate has not tried. Forgets those whose claim has left the file."""
         why = "its claim lists it under `forget`, so the gate forgets it"
         listed = [document.untried_failure(failure, why) for failure in self._forgotten]
         for failure in self.failures:
-            if failure["case"] in not_run:
+            if failure.case in not_run:
                 listed.append(document.untried_failure(failure, "--only left out its claim", self.file_of(failure)))
-            elif failure["case"] not in self._cases:
+            elif failure.case not in self._cases:
                 listed.append(document.untried_failure(failure, "its claim was removed, so the gate forgets it"))
                 self.forget(failure)
         return listed
@@ -96,9 +86,9 @@ class Memory:
 
     def adopt(self, record: Path) -> None:
         """Remembers the failures that only the result of the previous gate holds."""
-        failures, self.unadopted = migrations.failures_in_result(record, VARIATIONS)
+        failures, self.unadopted = migrations.failures_in_result(record)
         for failure in failures:
-            self._add(failure)
+            self._add(RememberedFailure.model_validate(failure))
 
     def update(self, standing: CaseStatus) -> None:
         """Stores what the runs of a case have shown so far."""
@@ -108,14 +98,14 @@ class Memory:
             elif recheck.state is not State.UNSEEN:
                 self._note_revision(recheck.failure)
         for failure in _new_failures(standing):
-            failure["revisions"] = [self._checkout.revision] if self._checkout.revision else []
+            failure.revisions = [self._checkout.revision] if self._checkout.revision else []
             self._add(failure)
         for path, failure in self._failures.items():
-            if failure["case"] == standing.case.name:
+            if failure.case == standing.case.name:
                 self._store(path, failure)
 
     def _note_revision(self, failure: RememberedFailure) -> None:
-        revisions = failure.get("revisions")
+        revisions = failure.revisions
         if revisions and self._checkout.revision and self._checkout.revision not in revisions:
             revisions.append(self._checkout.revision)
             del revisions[1:-_REVISIONS_MAX]
@@ -125,17 +115,16 @@ class Memory:
         if not (path := self.file_of(failure)):
             return
         del self._failures[path]
-        here = [revision for revision in failure.get("revisions", ()) if not self._checkout.excludes(revision)]
+        here = [revision for revision in failure.revisions if not self._checkout.excludes(revision)]
         fix = self._checkout.as_fix(here)
-        if fix is None:
-            failure = failure | {"revisions": [seen for seen in failure.get("revisions", ()) if seen not in here]}
-        failure = failure.copy()
-        void_passes(failure)
-        self._set_aside(path, failure, [fix] if fix else [], failure.get("fixes", []))
+        elsewhere = [seen for seen in failure.revisions if seen not in here]
+        failure = failure.model_copy(update={} if fix else {"revisions": elsewhere})
+        failure.void_passes()
+        self._set_aside(path, failure, [fix] if fix else [], failure.fixes)
 
     def _set_aside(self, path: Path, failure: RememberedFailure, own: Sequence[Fix], others: Sequence[Fix]) -> None:
         """Stores a failure for other branches, or removes it if none needs it. `own` are this checkout's fixes."""
-        revisions, fixes = failure.get("revisions", []), list(others)
+        revisions, fixes = failure.revisions, list(others)
         for fix in own:
             settled = [seen for seen in revisions if seen["commit"] in fix["settles"]]
             if self._checkout.is_lacking_anywhere(fix, settled):
@@ -144,7 +133,7 @@ class Memory:
                 revisions = [seen for seen in revisions if seen not in settled]
         if revisions:
             self._of_other_branches.add(path)
-            self._store(path, failure | {"revisions": revisions, "fixes": fixes[-_REVISIONS_MAX:]})
+            self._store(path, failure.model_copy(update={"revisions": revisions, "fixes": fixes[-_REVISIONS_MAX:]}))
         else:
             self._remove(path)
 
@@ -169,7 +158,7 @@ class Memory:
                 self._admit(path, failure)
 
     def _admit(self, path: Path, failure: RememberedFailure) -> None:
-        revisions, fixes = failure.get("revisions", []), failure.get("fixes", [])
+        revisions, fixes = failure.revisions, failure.fixes
         own = list(filter(self._checkout.has, fixes))
         settled = {commit for fix in own for commit in fix["settles"]}
         if revisions and all(seen["commit"] in settled or self._checkout.excludes(seen) for seen in revisions):
@@ -179,34 +168,34 @@ class Memory:
                 self._set_aside(path, failure, list(map(self._checkout.advanced, own)), others)
             return
         self._failures[path] = failure
-        if id_of(failure, path) in self._ids_to_forget:
+        if failure.id_in(path) in self._ids_to_forget:
             self._forgotten.append(failure)
             self.forget(failure)
 
     def _takes_over(self, failure: RememberedFailure) -> bool:
         """Returns whether a failure belongs to this file. Updates its names if its claim or file was renamed."""
-        is_of_this_file = failure["file"] == self._file
-        if not is_of_this_file and os.path.isfile(self._folder.resolve() / failure["file"]):  # noqa: PTH113 - no errors
+        is_of_this_file = failure.file == self._file
+        if not is_of_this_file and os.path.isfile(self._folder.resolve() / failure.file):  # noqa: PTH113 - no errors
             return False
         case = self._case_of(failure)
         if case is None or not (is_of_this_file or _is_about(failure, case)):
             return is_of_this_file
-        failure["file"] = self._file
-        failure["case"] = case.name
+        failure.file = self._file
+        failure.case = case.name
         return True
 
     def _case_of(self, failure: RememberedFailure) -> Case | None:
         renamed = (case for case in self._cases.values() if _is_about(failure, case))
-        return self._cases.get(failure["case"]) or next(renamed, None)
+        return self._cases.get(failure.case) or next(renamed, None)
 
     def _add(self, failure: RememberedFailure) -> None:
         """Remembers a failure. One that is known only gets its rate, if it has none."""
-        failure["file"] = self._file
-        known = next((known for known in self._failures.values() if failure_hash(known) == failure_hash(failure)), None)
-        if known and "rate" in failure and as_known_failure(known).identity == as_known_failure(failure).identity:
-            known.setdefault("rate", failure["rate"])
-        if known is None:
-            path = self._folder / f"{failure_hash(failure)}.json"
+        failure.file = self._file
+        if same := next((other for other in self._failures.values() if other.hash == failure.hash), None):
+            if same.known.identity == failure.known.identity:
+                same.rate = same.rate or failure.rate
+        else:
+            path = self._folder / f"{failure.hash}.json"
             if path in self._of_other_branches and self._checkout.revision:
                 path = path.with_stem(f"{path.stem}-{self._checkout.revision['commit'][:12]}")
             self._failures[path] = failure
@@ -236,13 +225,12 @@ def _new_failures(standing: CaseStatus) -> list[RememberedFailure]:
         examples.setdefault(widened[new], example)
     for shown, example in examples.items():
         failure = failure_of(standing.case, example.seed, standing.today, example.choice)
-        record_what_failed(failure, shown, standing.properties)
-        failure |= {"violation_s": example.sighting.complete_s, "digest": example.digest}
-        if rate := _measured_rate(shown, example):
-            failure["rate"] = rate.to_json()
-        first = of_runs.setdefault(failure_hash(failure), failure)
-        if shown.is_test and shown.subject == first["subject"] and shown.cause not in first["causes"]:
-            first["causes"].append(shown.cause)
+        failure.note_what_failed(shown, standing.properties)
+        failure.violation_s, failure.digest = example.sighting.complete_s, example.digest
+        failure.rate = _measured_rate(shown, example)
+        first = of_runs.setdefault(failure.hash, failure)
+        if shown.is_test and shown.subject == first.subject and shown.cause not in first.causes:
+            first.causes.append(shown.cause)
     return list(of_runs.values())
 
 
@@ -255,12 +243,13 @@ def _measured_rate(shown: KnownFailure, example: Counterexample) -> FailureRate 
 
 
 def _is_about(failure: RememberedFailure, case: Case) -> bool:
-    return failure["target"] == case.plan.target.name and is_still_claimed(failure, case)
+    return failure.target == case.plan.target.name and failure.is_claimed_by(case)
 
 
 def _text(failure: RememberedFailure) -> str:
     """Formats a failure. An expectation may hold values of YAML, such as dates, which `json` would refuse."""
-    return json.dumps(failure, indent=1, ensure_ascii=False, default=pydantic_core.to_jsonable_python) + "\n"
+    fields = failure.model_dump()
+    return json.dumps(fields, indent=1, ensure_ascii=False, default=pydantic_core.to_jsonable_python) + "\n"
 
 
 # Tells which failures belong to other branches of a Git repository, and which fixes a checkout has.

@@ -177,6 +177,8 @@ class Purpose(Enum):
     """A plan that failed in an earlier gate."""
     VARIATION = auto()
     """A variation of such a plan, if the plan itself no longer fails."""
+    SAMPLE = auto()
+    """A variation that measures the rate of a failure which is still there. It decides nothing."""
     CHEAPER = auto()
     """The plan of a known limit, with a shorter or lighter load. Only a violation counts."""
     WRITTEN = auto()
@@ -194,7 +196,7 @@ class Purpose(Enum):
 
     @property
     def rechecks(self) -> bool:
-        return self in (Purpose.REPLAY, Purpose.VARIATION)
+        return self in (Purpose.REPLAY, Purpose.VARIATION, Purpose.SAMPLE)
 
 
 _REMARKS = {

@@ -1,27 +1,28 @@
-# mypy: disallow-any-explicit
 """Decides whether a failure that an earlier gate has found is still there.
 
 The gate first replays the plan that failed. Any change to the system changes every later event of a run, so a pass of
 that plan says little. The failure is gone once the build has also passed the `FixTest` that `verify` uses. Until then
 it is unseen, and the next gate continues that test.
 
-A frequent failure needs few passes. Its rate, and the plan to vary, come from the record of its reduction.
+A frequent failure needs few passes. Its rate, and the plan to vary, come from the record of its reduction. If there is
+none that the claim allows, the gates that see the failure again sample the variations of its own plan.
 """
 
 import hashlib
 import json
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import date
 from enum import StrEnum
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from typing import Annotated, Literal, TypedDict
 
-from pydantic import ValidationError
+from pydantic import AfterValidator, Field, ValidationError
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.basics.json_types import Json
+from splitbrain.harness.basics.json_types import Json, omitted_if_none
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.evidence import (
     CONFIDENCE,
@@ -35,11 +36,10 @@ from splitbrain.harness.batch.evidence import (
 )
 from splitbrain.harness.batch.failure_identity import COMMAND_FAILED, JudgedRun, KnownFailure
 from splitbrain.harness.contracts import nemesis
-from splitbrain.harness.documents.commands import NO_PROGRESS
-from splitbrain.harness.documents.gate import RememberedFailure, SearchChoice
-from splitbrain.harness.failures.plans import harder_plans
-from splitbrain.harness.failures.record import FailureRate
-from splitbrain.harness.failures.verify import FixTest, Step, misfit, passes_needed
+from splitbrain.harness.documents.gate import SearchChoice
+from splitbrain.harness.failures.record import FIRST_VARIATION, FailureRate, FixProgress, is_futile
+from splitbrain.harness.failures.reduction import FAILURES_WANTED
+from splitbrain.harness.failures.verify import FixTest, Step, misfit
 from splitbrain.harness.gate import plans, wording
 from splitbrain.harness.gate.claims_file import Case
 from splitbrain.harness.gate.plans import PlannedRun, Purpose, stated_by
@@ -53,14 +53,176 @@ from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.plans.variations import variation, with_timed_faults
 from splitbrain.harness.running.admission import check_nodes
 from splitbrain.harness.running.outcome import Outcome
+from splitbrain.harness.verdicts.rule import RunResult
 
 _LOAD_S_MAX = 1200.0
 """The seconds of load that one gate gives to the variations of a case: four times the default effort for a claim."""
 
-_UNDECIDED_MAX = 8
-"""After this many inconclusive variations in a row, further ones are unlikely to show anything."""
+_SAMPLES_MAX = 16
+"""Beyond this number, a further sample saves about one pass, which is what it costs."""
+
+_FIRST_SAMPLE = 500
+"""Samples have their own numbers, because a variation that is repeated after it has failed is no fair sample."""
 
 _REMOVED = "its test no longer runs, and was deleted or renamed, which proves no fix"
+
+
+# A failure that a gate has found, in the form in which it is stored for later gates.
+
+VARIATIONS = runs_for(CONFIDENCE)
+"""The number of variations that must pass before a failure is gone, unless it is known to be rare or frequent."""
+
+_NUMBER_MAX = (1 << 63) - 1
+
+
+def _date(text: str) -> str:
+    try:
+        date.fromisoformat(text)
+    except ValueError:
+        raise ValueError("expected a date in the form YYYY-MM-DD") from None
+    return text
+
+
+class Revision(TypedDict):
+    """A Git commit, and the branch that was checked out. The branch is empty for a detached HEAD."""
+
+    commit: str
+    branch: str
+
+
+class Fix(Revision):
+    """A working tree in which a gate has closed a failure."""
+
+    uncommitted: dict[str, str]
+    """Git's hash of each tracked file that differed from the commit, by its path. That of a deleted file is empty."""
+    settles: list[str]
+    """The commits of the failure's `revisions` to which it applies."""
+
+
+class RememberedFailure(FixProgress):
+    """A file in `gates/failures/`: the run in which a case failed, and what later gates have learned about it.
+
+    It does not hold that run's plan, because a claim's settings may be secret. `seed` and `choice` select it again.
+    """
+
+    format: Literal[1] = 1
+    file: str
+    """The claims file, relative to the directory of the stored failures."""
+    case: str
+    target: str
+    workload: str
+    cluster: str
+    nemeses: list[str]
+    expect: Json
+    found: Annotated[str, AfterValidator(_date)]
+    seed: int = Field(ge=0, le=_NUMBER_MAX)
+    choice: SearchChoice | None
+    digest: str = ""
+    """That of the run, if it is known. It tells whether an edit of the claim has altered the plan."""
+    anomaly: str
+    subject: str
+    causes: list[str]
+    violation_s: float | None = Field(default=None, ge=0, le=_NUMBER_MAX)
+    """The time in the run at which the violation was complete, if it is known."""
+    variation: int = Field(default=FIRST_VARIATION, ge=0, le=_NUMBER_MAX // 2)
+    """The number of the first variation that `tried` counts. After a variation has failed, it is that one."""
+    needed: int = Field(default=VARIATIONS, ge=1, le=_NUMBER_MAX // 2)
+    """The variations that must pass, unless a rate shows that fewer suffice."""
+    rate: Annotated[FailureRate | None, omitted_if_none()] = None
+    """The reliable plan in the record of the failure, if it was reduced."""
+    samples: list[bool] = Field(default=[])
+    """Whether each sampled variation of the failed plan itself has failed."""
+    message: Annotated[str | None, omitted_if_none()] = None
+    """That of a failed test, without numbers and IDs, or else empty. Absent if it is not known."""
+    must_be_reached: bool = Field(default_factory=lambda fields: fields.get("anomaly") == "always-violated")
+    """Whether the subject is an `always` assertion."""
+    revisions: list[Revision] = Field(default=[])
+    """Where the failure was seen. Without any, every branch tries it."""
+    fixes: list[Fix] = Field(default=[])
+    """Where it was closed. A checkout that has none of these still tries it."""
+
+    @property
+    def hash(self) -> str:
+        """A hash that is the same whenever the same run of the same case fails."""
+        run = [self.file, self.case, self.cluster, self.seed, self.choice]
+        return hashlib.sha256(json.dumps(run, sort_keys=True).encode()).hexdigest()[:16]
+
+    def id_in(self, file: Path) -> str:
+        """Returns the name under which a claim can `forget` it. If the same run fails later, it has another."""
+        return f"{self.found}-{file.stem[:8]}"
+
+    @property
+    def known(self) -> KnownFailure:
+        """The failure of the first cause."""
+        cause = next(iter(self.causes), "")
+        return KnownFailure(
+            self.case,
+            self.expect,
+            self.subject,
+            cause=cause,
+            anomaly=self.anomaly,
+            must_be_reached=self.must_be_reached,
+            is_test=self.anomaly == COMMAND_FAILED and bool(cause if self.message is None else self.message),
+            message=self.message or "",
+        )
+
+    @property
+    def sampled_rate(self) -> FailureRate:
+        tried, failed = len(self.samples), sum(self.samples)
+        return FailureRate(claim=self.case, plan={}, tried=tried, failed=failed, passed=tried - failed)
+
+    def note_what_failed(self, shown: KnownFailure, properties: Iterable[Property]) -> None:
+        """`properties` are the assertions of its run."""
+        self.anomaly, self.subject, self.message = shown.anomaly, shown.subject, _message_of(shown)
+        self.causes = [shown.cause] if shown.cause else []
+        self.must_be_reached = any((seen.kind, seen.message) == ("always", shown.subject) for seen in properties)
+
+    def void_rate(self) -> None:
+        self.rate, self.samples = None, []
+
+    def void_passes(self) -> None:
+        """Begins the test of a fix again, at the first variation that has not passed."""
+        self.variation += self.tried
+        for name, value in FixProgress():
+            setattr(self, name, value)
+
+    def is_claimed_by(self, case: Case) -> bool:
+        """Returns whether a case still claims what the failure has refuted."""
+        has_same_load = self.workload == case.plan.workload.name
+        has_all_faults = set(self.nemeses) <= set(case.plan.families)
+        return has_same_load and has_all_faults and _spelled(self.expect) == _spelled(case.expect.to_json())
+
+
+def failure_of(case: Case, seed: int, today: date, choice: SearchChoice | None = None) -> RememberedFailure:
+    """Returns the failure of a run, still without its violation."""
+    return RememberedFailure(
+        file="",
+        case=case.name,
+        target=case.plan.target.name,
+        workload=case.plan.workload.name,
+        cluster=case.plan.cluster.name,
+        nemeses=case.plan.families,
+        expect=case.expect.to_json(),
+        found=today.isoformat(),
+        seed=seed,
+        choice=choice,
+        anomaly="",
+        subject="",
+        causes=[],
+        needed=case.wanted if case.is_regression else VARIATIONS,  # `verify` has measured a regression's rate
+    )
+
+
+def _message_of(shown: KnownFailure) -> str:
+    """The check of a script gets no stored message, because `RememberedFailure.known` would take it for a test."""
+    return "" if shown.identification and not shown.is_test else shown.message
+
+
+def _spelled(expect: Json) -> str:
+    return json.dumps(expect, sort_keys=True, default=str).replace("_", "-")
+
+
+# What one gate finds out about such a failure.
 
 
 class State(StrEnum):
@@ -82,19 +244,17 @@ class Recheck:
         self.state = State.UNSEEN
         self._case = case
         self._load_s_max = _LOAD_S_MAX / among
-        self._is_on_other_cluster = failure["cluster"] != case.plan.cluster.name
+        self._is_on_other_cluster = failure.cluster != case.plan.cluster.name
         self.replay = None if self._is_on_other_cluster else _replay(failure, case)
-        self._is_obsolete = not self._is_on_other_cluster and not (self.replay and is_still_claimed(failure, case))
-        self._is_altered = self.replay is not None and failure["digest"] not in ("", self.replay.digest)
+        self._is_obsolete = not self._is_on_other_cluster and not (self.replay and failure.is_claimed_by(case))
+        self._is_altered = self.replay is not None and failure.digest not in ("", self.replay.digest)
         self._test: FixTest | None = None
-        self._reliable: FailureRate | None = None
+        self._samples_left = 0
         self._runs_left = 0
-        self._passes = 0
-        self._undecided_in_a_row = 0
         self._shown_by_any_run: set[Shown] = set()
         self._latest: Evidence | None = None
         """That of the replay or of the last variation."""
-        self.known = as_known_failure(failure)
+        self.known = failure.known
         self.why = ""
         """The evidence for the state. That of an unseen failure follows from `conclude`."""
         self.is_closed = False
@@ -103,24 +263,27 @@ class Recheck:
     @property
     def purpose(self) -> Purpose:
         """That of the next run."""
-        return Purpose.REPLAY if self.replay and self._latest is None else Purpose.VARIATION
+        if self.replay and self._latest is None:
+            return Purpose.REPLAY
+        return Purpose.VARIATION if self.state is State.UNSEEN else Purpose.SAMPLE
 
     @property
     def wants(self) -> int:
         """The number of further runs that this gate should make to confirm a fix."""
         if self.purpose is Purpose.REPLAY:
             return 1
-        is_futile = self._undecided_in_a_row >= _UNDECIDED_MAX or self._is_test_removed or self._has_other_symptom
-        if self.state is not State.UNSEEN or is_futile or self._test is None:
+        is_over = self.state is not State.UNSEEN or self._is_test_removed or self._has_other_symptom
+        if is_over or not (self._test and self._test.has_hope):
             return 0
         # The passes of earlier gates may be those of another build, so each gate needs one of its own.
-        return min(max(self._test.missing, 0 if self._passes else 1), self._runs_left)
+        return min(max(self._test.wants, 0 if self._test.passes else 1), self._runs_left)
 
     @property
-    def _needed(self) -> int:
-        without_rate = self.failure["needed"]
-        with_rate = passes_needed(self._reliable, self.failure, CONFIDENCE) if self._reliable else None
-        return min(with_rate or without_rate, without_rate)
+    def wanted_samples(self) -> int:
+        """The number of further variations that should measure the rate of a failure which is still there."""
+        samples = self.failure.samples
+        lacking = min(_SAMPLES_MAX - len(samples), FAILURES_WANTED - sum(samples), self._samples_left, self._runs_left)
+        return max(lacking, 0) if self.state in (State.RECURRED, State.ACCEPTED) else 0
 
     @property
     def _is_test_removed(self) -> bool:
@@ -142,13 +305,20 @@ class Recheck:
         if self.replay and self.purpose is Purpose.REPLAY:
             return self.replay
         assert self._test is not None, "the caller has seen that a variation is wanted"
-        plan = next(islice(self._test.plans(), ahead, None))
-        return PlannedRun(self.purpose, self.failure["seed"], plan, choice=self.failure["choice"])
+        if self.purpose is Purpose.SAMPLE:
+            plan = self._test.vary(self._test.recorded, _FIRST_SAMPLE + len(self.failure.samples) + ahead)
+        else:
+            plan = next(islice(self._test.plans(), ahead, None))
+        return PlannedRun(self.purpose, self.failure.seed, plan, choice=self.failure.choice)
 
     def note(self, run: PlannedRun, trial: JudgedRun, proof: Evidence, *, is_accepted: bool) -> None:
         """Records what any run of the case has shown. The first run of the written plan may be the replay too."""
         self._shown_by_any_run.add(proof.shown)
-        if run.purpose is Purpose.VARIATION:
+        if run.purpose is Purpose.SAMPLE:
+            self._samples_left -= 1
+            self._runs_left -= 1
+            self.failure.samples.append(proof.shown is Shown.RECURRED)
+        elif run.purpose is Purpose.VARIATION:
             self._runs_left -= 1
             self._note_variation(proof)
             self._note_violation(trial, proof, "a variation of its plan shows it", is_accepted=is_accepted)
@@ -158,7 +328,7 @@ class Recheck:
         elif proof.shown is Shown.RECURRED and self.state is State.UNSEEN and self.replay and not self._is_obsolete:
             self._note_violation(trial, proof, "another run of its claim shows it", is_accepted=is_accepted)
         if self._has_other_symptom:
-            void_passes(self.failure)
+            self.failure.void_passes()
 
     def _is_replay(self, run: PlannedRun) -> bool:
         """A run of the search may have the same plan, but does not record the faults that the variations need."""
@@ -173,38 +343,41 @@ class Recheck:
     def _begin_test(self, plan: Plan, faults: Sequence[FaultDocument]) -> None:
         """`faults` are those of a run of `plan`. They move only if the claim does not depend on their timing."""
         case, failure = self._case, self.failure
-        violation_s = None if self._is_altered else failure["violation_s"]
-        if scripted := _scripted(case, plan, faults, violation_s) if _may_move_faults(case) else None:
-            self._reliable = None if self._is_altered else _reliable_rate(failure, case, plan)
+        violation_s = None if self._is_altered else failure.violation_s
+        scripted = _scripted(case, plan, faults, violation_s) if _may_move_faults(case) else None
+        reliable = _reliable_rate(failure, case, plan) if scripted and not self._is_altered else None
         recorded = scripted or plan
-        reduced = self._reliable.plan_of(plan) if self._reliable else recorded
-        harder, vary = partial(_harder_plans, case), variation if scripted else partial(_with_other_load, case)
-        first = failure["variation"]
-        self._test = FixTest(failure, reduced, recorded, lambda: self._needed, first, harder, vary)
+        reduced = reliable.plan_of(plan) if reliable else recorded
+        self._test = FixTest(
+            progress=failure,
+            old=None if self._is_altered else reliable or failure.sampled_rate,
+            reduced=reduced,
+            recorded=recorded,
+            expect=case.expect,
+            claimed=_free_faults(case),
+            first=failure.variation,
+            enough=failure.needed,
+            as_claimed=partial(_as_claimed, case=case),
+            vary=variation if scripted else partial(_with_other_load, case),
+        )
+        if self.file and not (reliable or case.is_regression):
+            self._samples_left = 2 * case.wanted  # a gate that fails must still end soon
         self._runs_left = math.ceil(self._load_s_max / (reduced.time + 1))  # starting the nodes counts as a second
         if faults and not nemesis.planned_faults(faults):  # the tests inject them, so a variation is only a rerun
             self._runs_left = min(self._runs_left, case.wanted)
 
     def _note_variation(self, proof: Evidence) -> None:
         assert self._test is not None, "it has made the variation"
-        failure = self.failure
+        failure, test = self.failure, self._test
         self._latest = proof
-        if proof.violation:
-            if self._test.step in (Step.VARIATIONS, Step.DONE):  # a partial fix may have made the failure rarer
-                rate = min(RATE, 1 / (failure["passed"] + 1) / RARER)
-                failure["needed"] = max(failure["needed"], runs_for(CONFIDENCE, rate))
-                failure.pop("rate", None)
-            return
-        if proof.shown is Shown.UNDECIDED and self._reliable and self._test.begins_substitutes(injected=()):
-            return
-        self._test.count(has_passed=proof.shown is Shown.PASSED)
-        if proof.shown is Shown.PASSED:
-            self._passes += 1
-            self._undecided_in_a_row = 0
-        else:
-            self._undecided_in_a_row += 1
-        if self._undecided_in_a_row >= _UNDECIDED_MAX:
-            failure["violation_s"] = None  # the next gate runs them at full length, which may give them coverage
+        if proof.violation and test.step in (Step.VARIATIONS, Step.DONE):  # a partial fix may have made it rarer
+            rate = min(RATE, 1 / (failure.passed + 1) / RARER)
+            failure.needed = max(failure.needed, runs_for(CONFIDENCE, rate))
+            failure.void_rate()
+        elif not proof.violation:  # another case reports the violation of another claim
+            test.note(RunResult(Verdict.INCONCLUSIVE, is_outage=True) if proof.other_claim else proof.result)
+            if is_futile(test.passes, test.tries):
+                failure.violation_s = None  # the next gate runs them at full length, which may give them coverage
 
     def _note_violation(self, trial: JudgedRun, proof: Evidence, why: str, *, is_accepted: bool) -> None:
         if proof.violation is None:
@@ -214,28 +387,32 @@ class Recheck:
         shown = next(KnownFailure.all_in(self._case.name, proof.violation))
         if proof.shown is Shown.CHANGED:
             self.state, self.why = State.CHANGED, _change(self.known, shown)
-            record_what_failed(failure, shown, trial.properties)
-            failure.pop("rate", None)
+            failure.note_what_failed(shown, trial.properties)
+            failure.void_rate()
         elif not is_accepted:  # a baseline would have to accept today's symptom
-            failure |= {"anomaly": shown.anomaly, "message": self.known.message or message_of(shown)}
-        void_passes(failure)
-        note_claim(failure, self._case)
+            failure.anomaly, failure.message = shown.anomaly, self.known.message or _message_of(shown)
+        failure.void_passes()
+        # The run has refuted the claim as it is today, which may have been edited.
+        failure.workload, failure.nemeses = self._case.plan.workload.name, self._case.plan.families
+        failure.expect = self._case.expect.to_json()
         if self._is_altered and self.replay:
-            failure |= {"digest": self.replay.digest, "violation_s": None}
-            failure.pop("rate", None)
+            failure.digest, failure.violation_s = self.replay.digest, None
+            failure.void_rate()
             self._is_altered = False
 
     def conclude(self, verdict: Verdict, ending: str) -> None:
         """Decides the state, given the case's verdict. Any failing run voids the passes: its cause may be the same."""
         if verdict is Verdict.FAIL:
-            void_passes(self.failure)
+            self.failure.void_passes()
         if self.state is not State.UNSEEN:
             return
         if verdict is Verdict.PASS and self._has_enough_passes and not self._is_altered:
             self.state, self.why, self.is_closed = State.GONE, self._why_gone(), True
-        elif verdict is Verdict.PASS and self._is_test_removed and self.failure["causes"][1:]:
-            pass_to_next_cause(self.failure)
-            self.why = f"{_REMOVED}; later gates try {self.failure['causes'][0]}, which had failed too"
+        elif verdict is Verdict.PASS and self._is_test_removed and self.failure.causes[1:]:
+            self.failure.causes, self.failure.message = self.failure.causes[1:], None
+            self.failure.void_rate()
+            self.failure.void_passes()
+            self.why = f"{_REMOVED}; later gates try {self.failure.causes[0]}, which had failed too"
         elif reason := self._reason_to_forget(verdict):
             self.why, self.is_closed = f"{reason}, so the gate forgets it", True
         else:
@@ -243,11 +420,11 @@ class Recheck:
 
     @property
     def _has_enough_passes(self) -> bool:
-        return self._passes > 0 and self._test is not None and self._test.step is Step.DONE
+        return self._test is not None and self._test.passes > 0 and self._test.step is Step.DONE
 
     def _why_gone(self) -> str:
-        passed = self.failure["passed"]
-        if (old := self._reliable) and passed < self.failure["needed"]:
+        passed = self.failure.passed
+        if self._test and (old := self._test.old) and passed < self.failure.needed:
             inference = f"{old.failed} of {old.runs} had failed, so it is at least {RARER} times rarer"
         else:
             inference = f"under {percent(rate_bound(passed))} of them fail"
@@ -260,12 +437,12 @@ class Recheck:
         if verdict is Verdict.PASS and self._is_test_removed:
             return _REMOVED
         if verdict is Verdict.PASS and self._has_enough_passes:
-            passes = f"the altered plan and {self.failure['passed']} of its variations pass"
+            passes = f"the altered plan and {self.failure.passed} of its variations pass"
             return f"an edit of its claim has altered its plan; {passes}"
         return ""
 
     def _why_open(self, verdict: Verdict, ending: str) -> str:
-        cluster, passed = self.failure["cluster"], self.failure["passed"]
+        cluster, passed = self.failure.cluster, self.failure.passed
         if self._is_on_other_cluster:
             return f"it occurred on the cluster {cluster}; a gate with --cluster {cluster} tries it"
         if self._latest is None:
@@ -278,8 +455,8 @@ class Recheck:
             return f"it may only have changed its form: {self._latest.result.why}"
         if self._has_enough_passes:
             return f"{passed} variations of its plan have passed, but the claim has not"
-        progress = f"{passed} of the {self._needed} similar runs needed to confirm a fix have passed"
-        if self._test.step in (Step.AS_RECORDED, Step.HARDER):
+        progress = f"{passed} of the {self._test.needed} similar runs needed to confirm a fix have passed"
+        if self._test.step not in (Step.VARIATIONS, Step.DONE):
             progress = f"{passed} similar runs have passed, but runs with more faults or a larger load are missing"
         if self._latest.shown is not Shown.PASSED:
             return f"{progress}; the last was inconclusive: {self._latest.result.why}"
@@ -298,116 +475,11 @@ def _change(before: KnownFailure, now: KnownFailure) -> str:
 
 def _replay(failure: RememberedFailure, case: Case) -> PlannedRun | None:
     """Returns the run that failed, on today's build, or None if the claim no longer allows it."""
-    if failure["choice"] is None:
-        return PlannedRun(Purpose.REPLAY, failure["seed"], case.plan_of(failure["seed"]))
+    if failure.choice is None:
+        return PlannedRun(Purpose.REPLAY, failure.seed, case.plan_of(failure.seed))
     stated = stated_by(case)
-    plan = stated and plans.restored_plan(failure["choice"], stated)
-    return PlannedRun(Purpose.REPLAY, failure["seed"], plan, choice=failure["choice"]) if plan else None
-
-
-# A failure that a gate has found, in the form in which it is stored for later gates.
-
-VARIATIONS = runs_for(CONFIDENCE)
-"""The number of variations that must pass before a failure is gone, unless it is known to be rare."""
-
-_FIRST_VARIATION = 1000
-"""A regression test has already run the variations with smaller numbers."""
-
-
-def failure_of(case: Case, seed: int, today: date, choice: SearchChoice | None = None) -> RememberedFailure:
-    """Returns the failure of a run, still without its violation."""
-    return {
-        **NO_PROGRESS,  # type: ignore[typeddict-item]  # it has only the inherited fields
-        "format": 1,
-        "file": "",
-        "case": case.name,
-        "target": case.plan.target.name,
-        "workload": case.plan.workload.name,
-        "cluster": case.plan.cluster.name,
-        "nemeses": case.plan.families,
-        "expect": case.expect.to_json(),
-        "found": today.isoformat(),
-        "seed": seed,
-        "choice": choice,
-        "digest": "",
-        "anomaly": "",
-        "subject": "",
-        "causes": [],
-        "violation_s": None,
-        "variation": _FIRST_VARIATION,
-        "needed": case.wanted if case.is_regression else VARIATIONS,  # `verify` has measured a regression's rate
-    }
-
-
-def failure_hash(failure: RememberedFailure) -> str:
-    """Returns a hash that is the same whenever the same run of the same case fails."""
-    run = [failure["file"], failure["case"], failure["cluster"], failure["seed"], failure["choice"]]
-    return hashlib.sha256(json.dumps(run, sort_keys=True).encode()).hexdigest()[:16]
-
-
-def id_of(failure: RememberedFailure, file: Path) -> str:
-    """Returns the name under which a claim can `forget` a failure. If the same run fails later, it has another."""
-    return f"{failure['found']}-{file.stem[:8]}"
-
-
-def as_known_failure(failure: RememberedFailure) -> KnownFailure:
-    """Returns the failure of the first cause."""
-    anomaly, cause = failure["anomaly"], next(iter(failure["causes"]), "")
-    return KnownFailure(
-        failure["case"],
-        failure["expect"],
-        failure["subject"],
-        cause=cause,
-        anomaly=anomaly,
-        must_be_reached=failure.get("must_be_reached", False),
-        is_test=anomaly == COMMAND_FAILED and bool(failure.get("message", cause)),
-        message=failure.get("message", ""),
-    )
-
-
-def record_what_failed(failure: RememberedFailure, shown: KnownFailure, properties: Iterable[Property]) -> None:
-    """Records what has failed. `properties` are the assertions of its run."""
-    failure["anomaly"] = shown.anomaly
-    failure["subject"] = shown.subject
-    failure["causes"] = [shown.cause] if shown.cause else []
-    failure["message"] = message_of(shown)
-    failure["must_be_reached"] = any((seen.kind, seen.message) == ("always", shown.subject) for seen in properties)
-
-
-def message_of(shown: KnownFailure) -> str:
-    """Returns the message to store. The check of a script gets none, because `as_known_failure` would take it for a
-    test."""
-    return "" if shown.identification and not shown.is_test else shown.message
-
-
-def pass_to_next_cause(failure: RememberedFailure) -> None:
-    """Gives the place of a deleted test to the next one that had failed in its run."""
-    failure["causes"] = failure["causes"][1:]
-    failure.pop("message", None)
-    failure.pop("rate", None)
-    void_passes(failure)
-
-
-def void_passes(failure: RememberedFailure) -> None:
-    """Begins the test of a fix again, at the first variation that has not passed."""
-    failure["variation"] += failure["tried"]
-    failure.update(NO_PROGRESS)  # type: ignore[typeddict-item]  # it has only the inherited fields
-
-
-def note_claim(failure: RememberedFailure, case: Case) -> None:
-    """Records that the run has refuted the claim as it is today, which may have been edited."""
-    failure |= {"workload": case.plan.workload.name, "nemeses": case.plan.families, "expect": case.expect.to_json()}
-
-
-def is_still_claimed(failure: RememberedFailure, case: Case) -> bool:
-    """Returns whether a case still claims what the failure has refuted."""
-    has_same_load = failure["workload"] == case.plan.workload.name
-    has_all_faults = set(failure["nemeses"]) <= set(case.plan.families)
-    return has_same_load and has_all_faults and _spelled(failure["expect"]) == _spelled(case.expect.to_json())
-
-
-def _spelled(expect: Json) -> str:
-    return json.dumps(expect, sort_keys=True, default=str).replace("_", "-")
+    plan = stated and plans.restored_plan(failure.choice, stated)
+    return PlannedRun(Purpose.REPLAY, failure.seed, plan, choice=failure.choice) if plan else None
 
 
 # The plans that test the fix of a gate's failure. They stay within what the claim states.
@@ -433,9 +505,9 @@ class FaultsObserver:
 
 def _reliable_rate(failure: RememberedFailure, case: Case, plan: Plan) -> FailureRate | None:
     """Returns the rate from the failure's record, if its counts still hold, and the claim allows its plan."""
-    if "rate" not in failure or failure["rate"]["revision"] != REVISION:
+    rate = failure.rate
+    if rate is None or rate.revision != REVISION:
         return None
-    rate = FailureRate.model_validate(failure["rate"])
     try:
         reliable = rate.plan_of(plan)
     except ValidationError:
@@ -444,11 +516,12 @@ def _reliable_rate(failure: RememberedFailure, case: Case, plan: Plan) -> Failur
     return rate if is_allowed and not misfit(reliable) else None
 
 
-def _harder_plans(case: Case, reduced: Plan, recorded: Plan) -> Iterator[Plan]:
+def _free_faults(case: Case) -> list[str] | None:
+    """Returns the types of fault whose timing the claim leaves open, or None if it allows no harder plan."""
     stated = stated_by(case)
-    if stated and not (stated.fixes_faults or case.expect.measures_time):
-        claimed = [family for family in case.plan.families if family not in stated.paced]
-        yield from (_as_claimed(plan, case) for plan in harder_plans(reduced, recorded, case.expect, claimed))
+    if stated is None or stated.fixes_faults or case.expect.measures_time:
+        return None
+    return [family for family in case.plan.families if family not in stated.paced]
 
 
 def _as_claimed(plan: Plan, case: Case) -> Plan:

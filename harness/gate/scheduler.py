@@ -42,7 +42,7 @@ from splitbrain.harness.search.readings import Instruments
 Watch = Callable[[Sequence[CaseStatus], Sequence[Plan]], None]
 """A progress callback. The arguments are the status of each case and the plans in progress."""
 
-_KEEPING = {Purpose.MEASURING: Keep.FAILURES, Purpose.TRIAL: Keep.NONE}
+_KEEPING = {Purpose.MEASURING: Keep.FAILURES, Purpose.TRIAL: Keep.NONE, Purpose.SAMPLE: Keep.NONE}
 
 _OBSERVERS: Mapping[Purpose, Observe] = {
     Purpose.REPLAY: FaultsObserver,
@@ -137,9 +137,7 @@ def decide(case: Case, settings: Settings) -> Steps[CaseStatus]:
 
 def status_of(case: Case, settings: Settings) -> CaseStatus:
     """Returns the status of a case before its first run."""
-    failures = (
-        [failure for failure in settings.memory.failures if failure["case"] == case.name] if settings.memory else []
-    )
+    failures = [failure for failure in settings.memory.failures if failure.case == case.name] if settings.memory else []
     if case.name in settings.remembered:
         failures.append(failure_of(case, settings.remembered[case.name], settings.today))
     rechecks = [

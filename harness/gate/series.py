@@ -253,7 +253,7 @@ class RecheckSeries(Series):
     @property
     def wants(self) -> int:
         is_futile = self._recheck.is_open and case.has_ended_early(self._standing)
-        return 0 if is_futile else self._recheck.wants
+        return 0 if is_futile else self._recheck.wants or self._recheck.wanted_samples
 
     def waits_for(self, standing: CaseStatus) -> bool:
         """The first run may be the variation that last failed, so it also precedes the runs that have a stand-in."""

@@ -14,11 +14,10 @@ from typing import TYPE_CHECKING, Any, NotRequired, TypedDict
 from splitbrain import __version__
 from splitbrain.harness.basics import arch, yaml_files
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.basics.json_types import Json
+from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.commands import NO_PROGRESS, UNRECORDED_REVISION, FailureRateDocument
-from splitbrain.harness.documents.gate import CaseDocument, RememberedFailure, ViolationDocument
+from splitbrain.harness.documents.gate import CaseDocument, ViolationDocument
 from splitbrain.harness.documents.run import ClaimDocument, RunDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.events import WORKS_AGAIN
@@ -43,6 +42,12 @@ _UNHASHED = {"patience", "served_min", "await_failovers", "statements"}
 """The fields that plans gained after gates had begun to store hashes of them."""
 
 _LOST_WRITES = "lost-writes"
+
+FORMER_RATE_FILE = "failure-rate.json"
+"""The file in a run directory in which releases up to 0.8.0 stored the rate of a failure."""
+
+UNRECORDED_REVISION = 3
+"""The revision of the simulators in the only release that stored rates without one."""
 
 _UNUSED_OPTIONS_REVISION = 6
 """The first revision with which an option that has no effect on a test's fault is refused."""
@@ -120,19 +125,13 @@ def runs_differently(fields: Mapping[str, Any]) -> bool:
     return not _BEFORE_THE_FIELD.keys() <= fields.keys() or not all(fields.get(name, True) for name in _SWITCHES)
 
 
-def former_rate(folder: RunFolder) -> tuple[FailureRateDocument | None, Path]:
-    """Returns the rate that releases up to 0.8.0 stored in a file of its own, and that file. Raises `UsageError`."""
-    file = folder.path / "failure-rate.json"
-    return reading.read_if_present(FailureRateDocument, file), file
-
-
-def todays_rate(rate: FailureRateDocument, plan: Plan) -> FailureRateDocument:
-    """Returns a stored rate of `plan`, which has today's revision only if its counts still hold."""
-    if rate["revision"] != REVISION and with_todays_wait(plan) != plan:
-        rate = {**rate, "plan": {**rate["plan"], "patience": None}}
-    if runs_differently(rate["plan"]):
-        return {**rate, "revision": UNRECORDED_REVISION}
-    return rate if plan.cluster.name == "sim" else {**rate, "revision": REVISION}
+def todays_rate(fields: JsonObject, revision: int, plan: Plan) -> tuple[JsonObject, int]:
+    """Returns the fields of a stored rate's `plan`, and its revision, which is today's only if the counts hold."""
+    if revision != REVISION and with_todays_wait(plan) != plan:
+        fields = {**fields, "patience": None}
+    if runs_differently(fields):
+        return fields, UNRECORDED_REVISION
+    return fields, revision if plan.cluster.name == "sim" else REVISION
 
 
 def as_hashed(plan: Plan, stated: frozenset[str]) -> tuple[dict[str, Any], list[str]]:
@@ -221,6 +220,11 @@ def _checker_of(claim: ClaimDocument) -> str:
     return Expectation.parse(claim["expect"]).name.replace("_", "-")
 
 
+_OF_CASE = ("file", "target", "workload", "cluster", "nemeses", "expect")
+_OF_VIOLATION = ("seed", "choice", "anomaly", "subject", "causes")
+"""The fields that a remembered failure takes over."""
+
+
 class _GateResult(TypedDict):
     """Each case is validated by itself, because damage to one must not hide the failure of another."""
 
@@ -228,10 +232,10 @@ class _GateResult(TypedDict):
     earlier_failures: NotRequired[Json]
 
 
-def failures_in_result(file: Path, needed: int) -> tuple[list[RememberedFailure], list[str]]:
+def failures_in_result(file: Path) -> tuple[list[JsonObject], list[str]]:
     """Returns the failures in the result of a gate up to release 0.5, which had no other memory, and each damaged case.
 
-    A failure is gone when `needed` variations have passed.
+    A failure has the fields of a file in `gates/failures/`.
     """
     try:
         result = reading.read(_GateResult, file)
@@ -247,33 +251,13 @@ def failures_in_result(file: Path, needed: int) -> tuple[list[RememberedFailure]
             continue
         replayed = next((violation for violation in case["known"] if violation.get("replayed")), None)
         if shown := (case["verdict"] == "fail" and case["shown"]) or replayed:
-            failures.append(_remembered(case, shown, found, needed))
+            failures.append(_remembered(case, shown, found))
     return failures, defects
 
 
-def _remembered(case: CaseDocument, shown: ViolationDocument, found: date, needed: int) -> RememberedFailure:
-    return {
-        **NO_PROGRESS,  # type: ignore[typeddict-item]  # it has only the inherited fields
-        "format": 1,
-        "file": "",
-        "case": case["name"],
-        "target": case["target"],
-        "workload": case["workload"],
-        "cluster": case["cluster"],
-        "nemeses": case["nemeses"],
-        "expect": case["expect"],
-        "found": found.isoformat(),
-        "seed": shown["seed"],
-        "choice": shown.get("choice"),
-        "digest": "",
-        "anomaly": shown["anomaly"],
-        "subject": shown.get("subject", ""),
-        "causes": shown.get("causes", []),
-        "violation_s": None,
-        "variation": 1000,  # the first that no regression test has run
-        "needed": needed,
-        "must_be_reached": shown["anomaly"] == "always-violated",
-    }
+def _remembered(case: CaseDocument, shown: ViolationDocument, found: date) -> JsonObject:
+    fields: dict[str, Json] = {"choice": None, "subject": "", "causes": [], **case, **shown}
+    return {name: fields[name] for name in _OF_CASE + _OF_VIOLATION} | {"case": case["name"], "found": str(found)}
 
 
 def allows_unused_options(inputs: Inputs) -> bool:

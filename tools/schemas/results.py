@@ -5,6 +5,8 @@ from typing import Any
 
 from splitbrain.harness.basics import invocation
 from splitbrain.harness.documents import campaign, campaign_record, commands, comparison, gate, run, run_files
+from splitbrain.harness.failures.record import ExplainDocument, Explanation, FailureRate, FailureRecords
+from splitbrain.harness.gate.recheck import RememberedFailure
 from splitbrain.harness.history import faults
 from splitbrain.harness.plans.inputs import Inputs
 from splitbrain.harness.search.record import Call, StoredEssential
@@ -21,7 +23,7 @@ PRINTED: Mapping[str, Any] = {
     "compare": comparison.ComparisonDocument,
     "docs": commands.ManualPageDocument | commands.ManualSearchDocument,
     "doctor": commands.DoctorDocument,
-    "explain": commands.ExplainDocument,
+    "explain": ExplainDocument,
     "export": commands.ExportDocument,
     "findings": campaign.FindingsDocument,
     "gate": gate.GateDocument,
@@ -45,12 +47,12 @@ STORED: Mapping[str, Any] = {
     "disk-calls-line": run_files.DiskCallsHeader | run_files.DiskCallLine,
     "epoch": run_files.EpochDocument,
     "exchanges-line": run_files.ExchangesHeader | run_files.ExchangeLine,
-    "explanation": commands.ExplanationDocument,
+    "explanation": Explanation,
     "export-manifest": run_files.ExportManifest,
-    "failure-rate": commands.FailureRateDocument,
-    "failures": commands.FailureRecords,
+    "failure-rate": FailureRate,
+    "failures": FailureRecords,
     "faults-line": faults.FaultDocument,
-    "gate-failure": gate.RememberedFailure,
+    "gate-failure": RememberedFailure,
     "inputs": Inputs,
     "maelstrom-messages": run_files.NetworkSummary,
     "messages-line": run_files.MessagesHeader | run_files.SceneLine | run_files.MessageLine,

@@ -90,7 +90,7 @@ def test_a_stored_test_waits_unless_its_author_turned_that_off(
     [case] = claims_file.load(tmp_path / "claims.yaml")
     run = RunFolder.create(tmp_path / "runs", "raft", 1)
     run.plan.write_text(yaml.safe_dump(fields | {"target": "raft"}))
-    measured = FailureRate(claim="linearizable", plan=fields, revision=7, tried=1, failed=1)
+    measured = FailureRate(claim="linearizable", plan=fields, revision=7, tried=1, failed=1, passed=0)
     (run.path / "failure-rate.json").write_text(measured.model_dump_json())
     rate = FailureRate.read(run, KnownFailure("linearizable", "linearizable"))
     assert rate is not None

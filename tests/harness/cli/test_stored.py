@@ -284,7 +284,7 @@ def recheck_of(claims: Path) -> Recheck:
     """Returns the only remembered failure of a claims file, as the next gate would try it."""
     memory = memory_of(claims)
     [failure] = memory.failures
-    [case] = [case for case in claims_file.load(claims) if case.name == failure["case"]]
+    [case] = [case for case in claims_file.load(claims) if case.name == failure.case]
     return Recheck(failure, case, file=memory.file_of(failure))
 
 

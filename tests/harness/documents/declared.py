@@ -11,5 +11,6 @@ from pydantic import TypeAdapter
 def assert_declared(kind: Any, document: Any) -> None:
     """Fails if fresh output is invalid, has an undeclared key at any depth, or relies on a default."""
     written = json.loads(json.dumps(document))
-    declared = TypeAdapter(kind).validate_python(written, strict=True, extra="forbid")
+    adapter = TypeAdapter(kind)
+    declared = adapter.dump_python(adapter.validate_json(json.dumps(written), strict=True, extra="forbid"), mode="json")
     assert declared == written, "a field that has a default for earlier releases was not written"

@@ -15,5 +15,5 @@ def test_a_damaged_case_is_reported_and_hides_no_other(tmp_path: Path) -> None:
     record.write_text(json.dumps(result | {"seconds": None, "cases": [failed | {"line": "7"}, failed]}), "utf-8")
     memory = Memory(tmp_path, tmp_path / "claims.yaml", [])
     memory.adopt(record)
-    assert [failure["seed"] for failure in memory.failures] == [failed["shown"]["seed"]]
+    assert [failure.seed for failure in memory.failures] == [failed["shown"]["seed"]]
     assert memory.unadopted == [f'{record}, case 1: line is "7"; expected an integer']

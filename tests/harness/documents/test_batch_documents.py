@@ -15,7 +15,7 @@ from splitbrain.harness.cli.reference import KINDS
 from splitbrain.harness.documents import campaign, commands
 from splitbrain.harness.documents.campaign_record import RecordLine
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.failures.record import Continuation, Explanation, FailureRate, TellingLine
+from splitbrain.harness.failures.record import Continuation, ExplainDocument, Explanation, FailureRate, TellingLine
 from splitbrain.harness.search.record import Call, Essential
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.selftest import published
@@ -54,7 +54,7 @@ def test_a_campaign_and_its_findings(splitbrain: Splitbrain) -> None:
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("command", "kind"),
-    [("shrink", commands.ShrinkDocument), ("explain", commands.ExplainDocument), ("verify", commands.VerifyDocument)],
+    [("shrink", commands.ShrinkDocument), ("explain", ExplainDocument), ("verify", commands.VerifyDocument)],
 )
 def test_the_commands_about_a_failed_run(splitbrain: Splitbrain, command: str, kind: type) -> None:
     build(splitbrain, BUG)
@@ -102,7 +102,6 @@ def test_an_explanation_is_read_back_and_a_damaged_one_is_ignored(stored: RunFol
     explanation = Explanation(claim="held", continuations=[Continuation(at_s=1)], lines=[line])
     explanation.write(stored)
     file = stored.path / "explanation.json"
-    assert_declared(commands.ExplanationDocument, json.loads(file.read_bytes()))
     assert Explanation.read(stored) == explanation
     file.write_text('{"claim": 1}')
     assert Explanation.read(stored) is None
@@ -111,7 +110,6 @@ def test_an_explanation_is_read_back_and_a_damaged_one_is_ignored(stored: RunFol
 def test_a_released_failure_rate_gets_its_revision(stored: RunFolder) -> None:
     rate = FailureRate.read(stored, KnownFailure.of(stored, None, "verify"))
     assert rate is not None and rate.revision == 3
-    assert_declared(commands.FailureRateDocument, rate.model_dump())
 
 
 @pytest.mark.parametrize(

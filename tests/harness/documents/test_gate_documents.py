@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from splitbrain.harness.cli.declarations import gate as command
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.gate import GateDocument, RememberedFailure
+from splitbrain.harness.documents.gate import GateDocument
 from splitbrain.harness.gate import claims_file
 from splitbrain.harness.gate.memory import Memory
 from splitbrain.reports.junit import junit
@@ -51,8 +51,8 @@ def test_a_failing_gate_writes_only_declared_fields(claims, tmp_path):
     assert_declared(GateDocument, gate)
     assert gate["cases"][0]["follow_up"]
     assert reading.read(GateDocument, tmp_path / "gates/claims.json") == gate
-    [failure] = memory_of(claims).failures
-    assert_declared(RememberedFailure, failure)
+    [file] = tmp_path.glob("gates/failures/*.json")
+    assert [failure.model_dump() for failure in memory_of(claims).failures] == [json.loads(file.read_text())]
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_a_damaged_failure_has_one_message(claims, tmp_path, damage, message):
     memory_of(claims).adopt(record)
     [failure] = memory_of(claims).failures
     [file] = tmp_path.glob("gates/failures/*.json")
-    file.write_text(json.dumps(failure | damage))
+    file.write_text(json.dumps(failure.model_dump() | damage))
     memory = memory_of(claims)
     [problem] = memory.damaged.values()
     assert problem.startswith(f"{file}: {message}")
@@ -102,4 +102,4 @@ def test_a_failure_with_a_lone_surrogate_is_remembered(claims, tmp_path):
     record = tmp_path / "earlier.json"
     record.write_text(json.dumps(answer(case("fail", name="lww", shown=shown(subject="caf\udce9")))))
     memory_of(claims).adopt(record)
-    assert [failure["subject"] for failure in memory_of(claims).failures] == ["caf\udce9"]
+    assert [failure.subject for failure in memory_of(claims).failures] == ["caf\udce9"]

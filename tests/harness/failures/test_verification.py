@@ -14,16 +14,17 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.attempts import Attempt, try_plan
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import KnownFailure
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Job, execute
+from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures import new_build, record
-from splitbrain.harness.failures.verify import Verification
+from splitbrain.harness.failures.verify import FixTest, Verification
 from splitbrain.harness.gate import claims_file
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans import stored, syntax
 from splitbrain.harness.plans import stored as plans_stored
 from splitbrain.harness.plans.plan import Plan, PluginSpec
-from splitbrain.harness.verdicts.rule import TOO_LITTLE
+from splitbrain.harness.verdicts.rule import TOO_LITTLE, RunResult
 from tests.harness.batch.evidence import evidence_in
 from tests.support.histories import INFO, OK, Script
 
@@ -162,6 +163,19 @@ def test_half_of_the_fix_of_a_race_meets_more_clients_and_keys(tmp_path: Path, s
     assert conclusion_of_half_a_fix(tmp_path, plan, KnownFailure(checker, checker), still_fails) == conclusion
 
 
+@pytest.mark.parametrize(("serves", "runs"), [(True, 8), (False, 1)])
+def test_frequent_crashes_go_on_while_the_system_serves_between_them(serves: bool, runs: int) -> None:
+    plan = Plan.build(PLAN.model_dump() | {"script": [{"at": 1, "lasts": 1, "kill": {"targets": ["n1"]}}]})
+    rules = {"expect": Expectation.parse("linearizable"), "claimed": ["kill"], "first": 0, "enough": 1}
+    test = FixTest(progress=record.FixProgress(), old=None, reduced=plan, recorded=plan, **rules)
+    crashing = []
+    while test.wants:
+        crashes = len(next(test.plans()).script)
+        crashing += [crashes] if crashes > 1 else []
+        test.note(RunResult(Verdict.PASS if serves or crashes == 1 else Verdict.INCONCLUSIVE))
+    assert (crashing, test.verdict) == ([32] * runs, Verdict.PASS)
+
+
 def conclusion_of_half_a_fix(runs: Path, plan: Plan, failure: KnownFailure, still_fails: Callable[[Plan], bool]) -> str:
     folder = RunFolder.create(runs, "raft", 1)
     plans_stored.write_plan(folder, plan)
@@ -235,7 +249,7 @@ def test_a_run_that_violates_another_claim_is_no_pass(tmp_path: Path) -> None:
     other = try_plan(plan, failure, others=["linearizable"])
     assert (other.passed, other.failed, other.violated) == (False, False, "linearizable")
     regression = plan.model_copy(update={"expect": ["linearizable"]})
-    judged, _ = run_and_judge(regression, ["converges"], tmp_path, Keep.NONE, subjects=[""]).judged
+    judged, _ = execute(Job(regression, ["converges"], subjects=[""])).judged
     assert judged.verdict is Verdict.FAIL and judged.sightings[0].message.startswith("linearizable was violated")
 
 

@@ -148,7 +148,7 @@ def test_an_earlier_failure_is_accepted_only_if_all_causes_of_its_violation_are(
 ) -> None:
     status = standing(accepted=(Accepted("a", "command-failed", "known", subject="check", cause="stock"),))
     failure = gate_recheck.failure_of(status.case, 0, TODAY)
-    failure |= {"anomaly": "command-failed", "subject": "check", "causes": ["stock"]}
+    failure = failure.model_copy(update={"anomaly": "command-failed", "subject": "check", "causes": ["stock"]})
     recheck = Recheck(failure, status.case)
     status.rechecks = [recheck]
     after(status, Judged("claim", False, Verdict.FAIL, "", (Violation("command-failed", "", (), "check", causes),)))

@@ -18,7 +18,7 @@ from splitbrain.harness.batch.failure_identity import Identification, Judged, Ju
 from splitbrain.harness.batch.pool import Done, Pool
 from splitbrain.harness.cli.declarations import gate as command
 from splitbrain.harness.documents.gate import GateDocument
-from splitbrain.harness.failures.record import FailureRate
+from splitbrain.harness.failures.record import FIRST_VARIATION, FailureRate
 from splitbrain.harness.gate.recheck import VARIATIONS
 from splitbrain.harness.gate.terminal import GateProgress
 from splitbrain.harness.gate.wording import earlier_failure
@@ -82,13 +82,13 @@ class Builder(Pool):
     def tags(self):
         return [tag for tag, *_ in self._running]
 
-    def begin(self, tag, _function, plan, expects, *_):
-        self._running.append((tag, plan, expects))
+    def begin(self, tag, _function, job, *_):
+        self._running.append((tag, job.plan, job.expects))
 
     def done(self, timeout_s=None):
         tag, plan, expects = self._running.pop(self._random.randrange(len(self._running)))
         judged = (self._build.run(plan, expects),) * len(expects)
-        has_faults = tag.planned.purpose.name in ("REPLAY", "WRITTEN")
+        has_faults = tag.tag.planned.purpose.name in ("REPLAY", "WRITTEN")
         seen = list(map(fault, plan.families)) if has_faults else None
         yield Done(tag, JudgedRun(plan.seed, judged, "", "", 1, 1.0, 1.0, seen=seen, properties=(SUITE,), cpu_s=1.0))
 
@@ -182,7 +182,7 @@ def test_a_fixed_failure_is_gone_once_its_variations_have_passed(gate, build):
     fail_once(gate, build)
     answer = gate()
     assert (answer["exit_code"], states(answer)) == (0, {"crashes": "gone"})
-    assert len({plan.load_seed for plan in build.plans if plan.load_seed}) == VARIATIONS
+    assert len({plan.load_seed for plan in build.plans if (plan.load_seed or 0) >= FIRST_VARIATION}) == VARIATIONS
     assert answer["runs"] == len(build.plans)
     assert states(gate()) == {}
 
@@ -461,9 +461,9 @@ def test_the_plan_of_an_earlier_failure_does_not_stand_in_for_itself(gate, build
 def test_only_the_first_run_of_a_known_failure_is_saved(gate, build, monkeypatch):
     saved, begin = [], Builder.begin
 
-    def recording(pool, tag, function, plan, expects, runs_root, keeping, *others):
-        saved.append([keeping.wants(SimpleNamespace(problem=""), [result]) for result in (known, new)])
-        begin(pool, tag, function, plan, expects)
+    def recording(pool, tag, function, job, *_):
+        saved.append([job.keeping.wants(SimpleNamespace(problem=""), [result]) for result in (known, new)])
+        begin(pool, tag, function, job)
 
     known, new = suite(A="failed"), suite(A="failed", B="failed")
     monkeypatch.setattr(Builder, "begin", recording)
@@ -479,7 +479,7 @@ def with_rate_of_reduction():
     plan = Plan.build({"target": "raft", "script": script, "time": 3, "seed": 1})
     rate = FailureRate.of(KnownFailure("linearizable", "linearizable"), plan)
     [file] = remembered()
-    file.write_text(json.dumps(json.loads(file.read_text()) | {"rate": rate.to_json() | {"tried": 8, "failed": 8}}))
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"rate": rate.model_dump() | {"tried": 8, "failed": 8}}))
 
 
 def failing_if(condition):
@@ -493,6 +493,24 @@ def test_a_frequent_failure_needs_few_passes(gate, build):
     with_rate_of_reduction()
     [gone] = gate("--only", "crashes")["earlier_failures"]
     assert "nor do 12 of its variations: 8 of 8 had failed" in gone["why"]
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("claim", FAULT_OF)
+def test_gates_that_see_a_failure_again_measure_the_rate_that_no_reduction_has_given(gate, build, claim):
+    build.bugs[claim] = 1
+    assert [gate("--only", claim)["runs"] for _ in range(4)] == [1, 5, 3, 1]
+    build.bugs.clear()
+    [gone] = gate("--only", claim)["earlier_failures"]
+    assert "nor do 12 of its variations: 6 of 6 had failed" in gone["why"]
+
+
+def test_the_samples_of_an_earlier_release_still_count(gate, build):
+    fail_once(gate, build)
+    [file] = remembered()
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"samples": [True] * 8}))
+    [unseen] = gate("--only", "crashes", "--cpu-budget", "3s")["earlier_failures"]
+    assert " of the 12 similar runs" in unseen["why"]
 
 
 @pytest.mark.system

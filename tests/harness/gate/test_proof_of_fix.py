@@ -89,7 +89,7 @@ def gate(file):
     cases, runs_root = claims_file.load(file), file.parent / file.stem
     memory = Memory(runs_root, file, cases)
     for failure in memory.failures:
-        failure["needed"] = 2
+        failure.needed = 2
     settings = scheduler.Settings(runs_root, 1, pool=InProcess, saves_runs=False, memory=memory)
     [status] = scheduler.run_cases(cases, settings)
     return status

@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.system import Finished
-from splitbrain.harness.gate import baseline, case, recheck
+from splitbrain.harness.gate import baseline, case
 from splitbrain.harness.gate.memory import _new_failures
 from tests.harness.test_output.baselines import Checked, Gate, checked
 from tests.harness.test_output.test_accepted_messages import failing
@@ -119,8 +119,8 @@ def test_the_gate_names_both_codes(tmp_path: Path) -> None:
     [conflict], [error] = (
         gate.status(failing(f"order 9: status {code}"), []).acceptance.new.values() for code in (409, 500)
     )
-    assert recheck.as_known_failure(failure).is_shown_by(error.sighting)
-    assert not recheck.as_known_failure(failure).is_shown_by(conflict.sighting)
+    assert failure.known.is_shown_by(error.sighting)
+    assert not failure.known.is_shown_by(conflict.sighting)
 
 
 def test_an_entry_of_an_earlier_release_accepts_any_code_until_it_is_updated(tmp_path: Path) -> None:

@@ -44,18 +44,18 @@ def test_every_stored_form_refers_to_the_same_test(tmp_path: Path, stored: str, 
     [anomaly] = run.result.anomalies
     outcome: Any = SimpleNamespace(history=run.history, unconnected=None)
     failure = recheck.failure_of(gate.case, 1, date.today())
-    failure |= {"anomaly": "command-failed", "subject": "suite", "causes": [stored]}
+    failure = failure.model_copy(update={"anomaly": "command-failed", "subject": "suite", "causes": [stored]})
     old_entry, new_entry = (Accepted("suite", "command-failed", "known", cause=name) for name in (stored, today))
     answers = {
         "baseline": gate.accepts([old_entry], run),
         "regression test": not missing_test({today: {"passed": 1}}, stored),
         "stored run": KnownFailure("suite", "exit-codes", "suite", cause=stored).matches(anomaly),
-        "recurrence": recheck.as_known_failure(failure).is_shown_by(_violation(anomaly, outcome)),
+        "recurrence": failure.known.is_shown_by(_violation(anomaly, outcome)),
         "skip": missing_test({today: {"skipped": 1}}, stored).shown is not Shown.ABSENT,
     }
     assert answers == dict.fromkeys(answers, is_same)
     if is_same:
-        assert new_entry.names(recheck.as_known_failure(failure))
+        assert new_entry.names(failure.known)
 
 
 @pytest.mark.parametrize("report", ["output", None])

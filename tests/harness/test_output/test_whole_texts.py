@@ -97,7 +97,7 @@ def test_an_update_makes_more_runs_to_see_a_word_vary(tmp_path: Path) -> None:
     assert case.runs_wanted_for_claim(gate.in_progress(runs[:2] * 2, [], collects=True)) == 0, "these values repeat"
     [entry] = gate.baseline_of(runs[:5])
     assert (entry.message, entry.rate) == ("user #{word} is lost", (5, 5))
-    assert [failure["message"] for failure in _new_failures(gate.status(runs, [], collects=True))] == [entry.message]
+    assert [failure.message for failure in _new_failures(gate.status(runs, [], collects=True))] == [entry.message]
     assert gate.accepts([entry], runs[5])
     assert not gate.accepts([entry], failing("user fred is late"))
 
@@ -108,12 +108,13 @@ def test_an_update_makes_more_runs_to_see_a_word_vary(tmp_path: Path) -> None:
 def test_a_remembered_failure_has_changed_if_its_text_has(tmp_path: Path, message: str, state: State) -> None:
     case, run = Gate(tmp_path).case, failing(message).result
     failure = gate_recheck.failure_of(case, 1, date.today())
-    failure |= {"anomaly": "command-failed", "subject": "suite", "causes": ["pays"], "message": "order # is late"}
+    failure.anomaly, failure.subject, failure.causes = "command-failed", "suite", ["pays"]
+    failure.message = "order # is late"
     recheck = Recheck(failure, case)
     judged = Judged("suite", False, run.verdict, run.why, tuple(map(Violation.of, run.anomalies)))
     trial = JudgedRun(1, (judged,), "", "", 1, 1.0, 1.0)
     recheck.note(recheck.run(0), trial, evidence(recheck.known, trial, judged), is_accepted=False)
-    assert (recheck.state, failure["message"]) == (state, message.replace("4", "#"))
+    assert (recheck.state, failure.message) == (state, message.replace("4", "#"))
     assert ("not 'order # is late'" in recheck.why) == (state is State.CHANGED)
 
 

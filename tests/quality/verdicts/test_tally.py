@@ -13,18 +13,17 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.attempts import Attempt, try_plan
-from splitbrain.harness.batch.failure_identity import JudgedRun, KnownFailure
+from splitbrain.harness.batch.attempts import try_plan
+from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Keep, _judged, run_and_judge
-from splitbrain.harness.batch.pool import Done
 from splitbrain.harness.campaign import results
 from splitbrain.harness.campaign.recording import summary
 from splitbrain.harness.compare.pooling import pooled
 from splitbrain.harness.compare.runs import json_columns
-from splitbrain.harness.contracts.checker import Result
+from splitbrain.harness.contracts.checker import Expectation, Result
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.failures.record import FailureRate
-from splitbrain.harness.failures.verify import Verification
+from splitbrain.harness.failures.record import FixProgress
+from splitbrain.harness.failures.verify import FixTest
 from splitbrain.harness.gate.baseline import Accepted
 from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.plan import Plan
@@ -90,19 +89,21 @@ def gate(outcomes: list[Outcome]) -> dict[str, tuple[Verdict, int, int]]:
 
 
 def campaign(outcomes: list[Outcome]) -> dict[str, Any]:
-    lines = [json.dumps(summary(1, PLAN, Done(1, judged_run(outcome)), Path()).to_json()) for outcome in outcomes]
+    lines = [json.dumps(summary(PLAN, judged_run(outcome), Path()).to_json()) for outcome in outcomes]
     runs = tuple(Run.from_json(json.loads(line), 0) for line in lines)
     return results.document("name", Record((), runs), 0, 1)
 
 
-def verify(outcomes: list[Outcome]) -> Verification:
-    failure = KnownFailure(CLAIMS[0], CLAIMS[0])
-    old = FailureRate(claim=failure.claim, plan={}, tried=12, failed=12)
-    verification = Verification(FOLDER, failure, PLAN, confidence=0.2, old=old)
-    for outcome in outcomes:
-        failed = outcome.verdict is Verdict.FAIL
-        verification._note_new(Attempt(PLAN, outcome.verdict, failed, is_outage=outcome.result.is_outage))
-    return verification
+def verify(outcomes: list[Outcome]) -> FixTest:
+    """A real test ends at the first run that is worse than undecided, so the worst one comes last."""
+    expect = Expectation.parse(CLAIMS[0])
+    test = FixTest(
+        progress=FixProgress(), old=None, reduced=PLAN, recorded=PLAN, expect=expect, claimed=None, first=0, enough=2
+    )
+    order = [Verdict.PASS, Verdict.INCONCLUSIVE, Verdict.ERROR, Verdict.FAIL]
+    for result in sorted((outcome.result for outcome in outcomes), key=lambda result: order.index(result.verdict)):
+        test.note(result)
+    return test
 
 
 def scorecard(outcomes: list[Outcome]) -> Scorecard:
@@ -155,7 +156,7 @@ def test_all_commands_agree_on_the_same_runs(runs: list[Drawn]) -> None:
     assert {row["claim"]: (row["verdict"], row["clean"], row["errors"]) for row in answer["claims"]} == cases
 
     verification = verify(outcomes)
-    assert (verification.verdict, verification.new.count) == (expected(shown["pass"] >= verification.needed), counts)
+    assert (verification.verdict, verification.passes) == (expected(shown["pass"] >= 2), counts[Verdict.PASS])
 
     card = scorecard(outcomes)
     assert (card.verdict, Counter(card.trials[0].verdicts)) == (expected(shown["thin"] <= 0.02 * len(runs)), counts)
@@ -186,12 +187,12 @@ def test_an_outage_that_a_checker_finds_reaches_each_summary_of_a_run(tmp_path: 
 
 def test_a_checker_that_crashes_on_a_known_limit_is_an_error_of_the_campaign() -> None:
     limit = replace(CLEAN, claim="limit", negated=True, verdict=Verdict.ERROR, why="it crashed")
-    run = summary(1, PLAN, Done(1, JudgedRun(1, (CLEAN, limit), "", "", 1, 1, 1)), Path())
+    run = summary(PLAN, JudgedRun(1, (CLEAN, limit), "", "", 1, 1, 1), Path())
     assert (results.verdict([run], 0), run.problem) == (Verdict.ERROR, "it crashed")
 
 
 def test_a_claim_that_an_invocation_did_not_test_has_no_verdict() -> None:
-    earlier = summary(1, PLAN, Done(1, judged_run(Drawn().outcome())), Path())
+    earlier = summary(PLAN, judged_run(Drawn().outcome()), Path())
     assert [claim.to_json()["verdict"] for claim in results.promises([earlier], 1)] == [None, None]
 
 
