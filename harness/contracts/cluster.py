@@ -326,12 +326,10 @@ class Cluster(Protocol):
         ...
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
-        """Creates the nodes and starts the target's service on every node. Waits until all services accept connections.
+        """Creates the nodes of the target. The harness then starts those that are not running, in the system's order.
 
         `needs` lists the capabilities that the run will use, so that the cluster can prepare for them. For example,
         power loss needs a separate file system per node. Raises `ClusterError` or `NodeError`.
-
-        If the target describes a `System` (see `has_system`), the nodes are created but not started.
         """
         ...
 

@@ -37,7 +37,7 @@ class PublishedPorts:
     address: str | None = None
 
 
-# A description of a system whose nodes have roles. Target files and compose files both produce this description.
+# A description of a system whose nodes have roles. Every target has one (see `system_of`).
 #
 # A `System` describes the nodes: their names, files, start order, and the faults from which they are exempt. The
 # programs of each node come from `CommandService.daemons`, because they depend on addresses and paths that the cluster
@@ -486,8 +486,7 @@ class CommandService:
     Clusters without containers require the executables in `programs` to be installed. `downloads` lists registry
     packages to use instead of the installed programs, in the syntax of a plan's `packages`.
 
-    `system(nodes)` describes the roles, start order and setup of the named nodes. If `system` is set, `Cluster.create`
-    starts no node, and the harness starts the nodes in their order.
+    `system(nodes)` describes the roles, start order and setup of the named nodes.
     """
 
     daemons: Callable[[str, Mapping[str, str], str], Sequence[Daemon]]
@@ -497,7 +496,7 @@ class CommandService:
     image: str | None = None
     dockerfile: str | None = None
     downloads: tuple[Mapping[str, Any], ...] = ()
-    system: Callable[[Sequence[str]], System] | None = None
+    system: Callable[[Sequence[str]], System] = System.of_equals
 
 
 @dataclass(frozen=True, slots=True)
@@ -531,18 +530,10 @@ class Deployable(Protocol):
     def service(self) -> Service: ...
 
 
-def has_system(target: Deployable) -> bool:
-    """Returns whether the target describes a `System`.
-
-    The nodes of such a target are started by the harness, not by the cluster.
-    """
-    return getattr(getattr(target, "service", None), "system", None) is not None
-
-
 def system_of(target: Deployable, nodes: Sequence[str]) -> System:
     """Returns the target's `System` for the given nodes. By default, all nodes have the same role and settings."""
-    describe = getattr(getattr(target, "service", None), "system", None) or System.of_equals
-    return describe(nodes)
+    service = getattr(target, "service", None)
+    return service.system(nodes) if isinstance(service, CommandService) else System.of_equals(nodes)
 
 
 # The layout of a run: the region of each node, and the round trips between regions.

@@ -27,11 +27,11 @@ from splitbrain.harness.contracts.system import (
     Exit,
     Finished,
     HealthCheck,
+    LineService,
     PlacedCommand,
     SetupStep,
     System,
     SystemNode,
-    has_system,
 )
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.faults.injector import InForce
@@ -537,9 +537,10 @@ class RunningSystem:
         """
         target = self._experiment.target
         await self._cluster.create(target, needs)
-        await self.set_up()
-        if has_system(target):
-            self._restarts.watch()
+        # A Maelstrom program is ready once it has answered the cluster's `init`. Any later exit is a crash to judge.
+        if not isinstance(getattr(target, "service", None), LineService):
+            await self.set_up()
+        self._restarts.watch()
 
     async def start_nodes(self) -> None:
         """Like `start`, but waits only until the nodes are healthy, and not for the target's `ready`."""
@@ -549,11 +550,7 @@ class RunningSystem:
 
     async def set_up(self) -> None:
         """Starts the nodes that are not running, and makes the system ready. Raises `HarnessError`."""
-        target = self._experiment.target
-        if has_system(target):
-            await Startup(self._cluster, self._system, self.in_force, self._restarts).run(target)
-        else:  # the cluster has started the nodes
-            await target.ready(self._cluster)
+        await Startup(self._cluster, self._system, self.in_force, self._restarts).run(self._experiment.target)
 
     async def stop_restarting(self) -> None:
         await self._restarts.stop()

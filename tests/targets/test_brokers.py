@@ -36,6 +36,7 @@ def on_one_node(target: str, workload: str, test: Callable[[Callable[..., Awaita
 
         async def main() -> None:
             await cluster.create(experiment.target)
+            await cluster.processes.start(cluster.nodes)
             await experiment.target.ready(cluster)
             await test(lambda *ops: asked(experiment.target, cluster, "n1", workload, *ops))
 

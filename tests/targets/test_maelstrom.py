@@ -209,6 +209,23 @@ def test_bad_links_in_real_time(tmp_path: Path) -> None:
 
 
 @pytest.mark.system
+@needs_supervisor
+def test_an_exit_right_after_init_is_a_crash(tmp_path: Path) -> None:
+    program = tmp_path / "once.py"
+    program.write_text(
+        "#!/usr/bin/env python3\n"
+        "import json\n"
+        "init = json.loads(input())\n"
+        "body = {'type': 'init_ok', 'in_reply_to': init['body']['msg_id']}\n"
+        "print(json.dumps({'src': init['dest'], 'dest': init['src'], 'body': body}))\n"
+    )
+    program.chmod(0o755)
+    plan = plan_of(Options("echo", str(program), [], node_count=2, time_limit=1), "sim", seed=1)
+    outcome = record_and_judge(resolve(plan), RunFolder.create(tmp_path, "maelstrom", plan.seed))
+    assert outcome.verdict.value == "fail", whys(outcome)
+
+
+@pytest.mark.system
 def test_a_crash_at_start_in_real_time_is_explained(tmp_path: Path) -> None:
     assert "no configuration" in whys(run(tmp_path, "echo", "crashes", cluster="local"))
 

@@ -50,7 +50,6 @@ from splitbrain.harness.contracts.system import (
     Service,
     System,
     Volumes,
-    has_system,
     system_of,
 )
 
@@ -175,8 +174,6 @@ class DockerCluster(AgentCluster):
             self.processes = ContainerProcesses(self._faults.processes, self.network, self._system, on_change)
         if self._delays:
             await self._faults.network.set_distances(self._delays)
-        if not has_system(target):
-            await self.processes.start(self.nodes)
 
     def place(self, node: str) -> Place:
         """See `harness.contracts.cluster.RunsCommands`."""

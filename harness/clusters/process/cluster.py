@@ -51,7 +51,6 @@ from splitbrain.harness.contracts.system import (
     Place,
     Service,
     System,
-    has_system,
     system_of,
 )
 
@@ -148,8 +147,6 @@ class NamespaceCluster(AgentCluster, Cluster):
         await self._agent.call("nodes.prepare")
         if self._delays:
             await self._agent.call("network.set_distances", self._delays)
-        if not has_system(target):
-            await self.processes.start(self.nodes)
 
     def place(self, node: str) -> Place:
         """See `harness.contracts.cluster.RunsCommands`."""

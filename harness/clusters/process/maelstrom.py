@@ -75,6 +75,7 @@ class RelayedLines(NamespaceCluster):
         service = line_service(target)
         self._post.open(service, cluster.latency_sampler(service, self._streams.stream("net")))
         await super().create(target, needs)
+        await self.processes.start(self.nodes)  # only running programs can be greeted
         if service.latency_ms:
             jitter_ms = service.latency_ms if service.distribution == "uniform" else 0
             await self.network.shape(LATENCY, self.nodes, Shape(service.latency_ms, jitter_ms))

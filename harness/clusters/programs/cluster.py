@@ -65,7 +65,6 @@ from splitbrain.harness.contracts.system import (
     NodeService,
     Place,
     Volumes,
-    has_system,
     system_of,
 )
 from splitbrain.harness.history.faults import Evidence, Status
@@ -263,8 +262,6 @@ class ProgramsCluster(Cluster):
             for receiver, delay_ms in delays_ms.items():
                 self._control.ask("distance", links=[(sender, receiver)], delay_ms=delay_ms)
         self.network.count_contacts()
-        if not has_system(target):
-            await self.processes.start(self.nodes)
 
     def place(self, node: str) -> Place:
         """See `harness.contracts.cluster.RunsCommands`."""

@@ -74,6 +74,7 @@ class SimulatedLines(ProgramsCluster):
         service = _service(target)
         await self._subscribe()
         await super().create(target, needs)
+        await self.processes.start(self.nodes)  # only running programs can be greeted
         self.processes.greetings = await self._exchange.greet_all(service)
         sent = partial(self._control.ask, "lines")
         self._watching = asyncio.create_task(

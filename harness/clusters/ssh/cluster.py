@@ -56,7 +56,7 @@ from splitbrain.harness.clusters.ssh.connection import Access, Host, Login, Sess
 from splitbrain.harness.clusters.ssh.tunnel import Tunnel
 from splitbrain.harness.contracts.abilities import CLIENTS, DISRUPTION_CAPABILITIES
 from splitbrain.harness.contracts.cluster import CAPABILITIES
-from splitbrain.harness.contracts.system import CommandService, NodeService, Place, System, has_system, system_of
+from splitbrain.harness.contracts.system import CommandService, NodeService, Place, System, system_of
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
@@ -462,8 +462,6 @@ class SshCluster(AgentCluster):
             await machine.attach()
         await self._choose_routes(sites)
         await asyncio.gather(*(machine.agent.call("nodes.prepare") for machine in self.machines.values()))
-        if not has_system(target):
-            await self.processes.start(self.nodes)
         self._tasks = [asyncio.create_task(self._reconnect_once(node)) for node in self.nodes]
 
     def place(self, node: str) -> Place:

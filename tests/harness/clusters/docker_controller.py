@@ -21,6 +21,7 @@ async def main(made: DockerCluster) -> None:
     try:
         say("starting", made)
         await made.create(Target())
+        await made.processes.start(made.nodes)
         await made.network.cut("halves", {"n1": NODES[1:]})
         await made.network.shape("slow", NODES, Shape(delay_ms=20, loss=0.1))
         await made.clocks.skew("n2", 1000)

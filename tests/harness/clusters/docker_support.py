@@ -40,13 +40,18 @@ def cluster(nodes: Sequence[str] = NODES, **options: Any) -> DockerCluster:
     return DockerCluster(nodes, streams=Streams(7), run_id="test", **options)
 
 
+async def create_and_start(made: DockerCluster, target: Any) -> None:
+    await made.create(target)
+    await made.processes.start(made.nodes)
+
+
 def on_cluster[T](main: Callable[[DockerCluster], Awaitable[T]], target: Target | None = None) -> T:
     """Runs a test on a cluster whose nodes have all heard one another, and takes it down."""
     made = cluster()
 
     async def with_cluster() -> T:
         try:
-            await made.create(target or Target())
+            await create_and_start(made, target or Target())
             for node in NODES:
                 await heard_all(made, node)
             return await main(made)

@@ -25,6 +25,7 @@ async def main(made: ProcessCluster) -> None:
     try:
         say("starting", made)
         await made.create(Target())
+        await made.processes.start(made.nodes)
         await made.network.cut("halves", {"n1": NODES[1:]})
         await made.clocks.skew("n2", 1000)
         await made.processes.pause(["n3"])

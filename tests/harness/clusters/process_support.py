@@ -25,6 +25,7 @@ def on_cluster[T](main: Callable[[ProcessCluster], Awaitable[T]], target: Any = 
     async def with_cluster() -> T:
         try:
             await made.create(target or Target())
+            await made.processes.start(made.nodes)
             if target is None:
                 await asyncio.gather(*(heard_all(made, node) for node in NODES))
             return await main(made)

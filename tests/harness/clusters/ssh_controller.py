@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.cluster import Shape  # noqa: E402
 async def main(made: SshCluster) -> None:
     try:
         await made.create(Target(), frozenset({"memory"}))
+        await made.processes.start(made.nodes)
         await made.network.cut("p", {"n1": ["n2", "n3"]})
         await made.network.shape("r", ["n2"], Shape(rate_kbit=1000))
         await made.network.shape("d", ["n3"], Shape(delay_ms=20))

@@ -9,7 +9,19 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from docker_support import NODES, Target, ask, cluster, heard_all, hears, is_ahead, nothing, on_cluster, traces
+from docker_support import (
+    NODES,
+    Target,
+    ask,
+    cluster,
+    create_and_start,
+    heard_all,
+    hears,
+    is_ahead,
+    nothing,
+    on_cluster,
+    traces,
+)
 from shaping_scene import packets_are_shaped_and_refused
 
 from splitbrain.harness.basics import procfs
@@ -203,7 +215,7 @@ def test_logs_are_fetched_also_of_a_killed_node_and_traps_in_them_are_not(tmp_pa
 def test_a_node_that_crashes_at_start_is_told_with_its_log_and_nothing_stays() -> None:
     made = cluster()
     with pytest.raises(NodeError, match=r"n1 crashed at start(?s:.*)RuntimeError: out of luck"):
-        made.run(lambda: made.create(Target(crash=True)))
+        made.run(lambda: create_and_start(made, Target(crash=True)))
     assert nothing(traces(made.run_name))
 
 
@@ -219,6 +231,7 @@ def test_destroy_may_be_called_at_any_time_and_leaves_nothing() -> None:
 
     async def twice() -> None:
         await other.create(Target())
+        await other.processes.start(other.nodes)
         assert not nothing(traces(other.run_name))
         await other.destroy()
         await other.destroy()
@@ -233,6 +246,7 @@ def test_two_clusters_live_side_by_side() -> None:
 
     async def main(first: DockerCluster) -> None:
         await other.create(Target())
+        await other.processes.start(other.nodes)
         try:
             mine, theirs = (member.members["n1"].address for member in (first, other))
             assert mine.rpartition(".")[0] != theirs.rpartition(".")[0]

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from docker_support import NODES, Controller, cluster, hears, is_ahead, on_cluster
+from docker_support import NODES, Controller, cluster, create_and_start, hears, is_ahead, on_cluster
 from shaping_scene import packets_are_shaped_and_refused
 from test_docker_programs import Programs, look
 from waiting import until
@@ -40,6 +40,7 @@ def test_programs_are_started_killed_and_paused_and_their_clocks_are_off(tmp_pat
 
     async def main() -> None:
         await made.create(Programs())
+        await made.processes.start(made.nodes)
         seen = await look(made, "n1")
         assert seen["host"] == "n1" and seen["files"] == ["first", "second"]
         assert seen["environment"]["WHICH"] == "first" and seen["environment"]["HOME"] == seen["directory"]
@@ -74,7 +75,7 @@ def test_a_program_that_is_not_there_is_told_with_its_log_to_anybody() -> None:
     with pytest.raises(
         NodeError, match=r"n1 crashed at start; the last lines of its log:\n.*/nowhere/program: not found"
     ):
-        made.run(lambda: made.create(Programs("/nowhere/program")))
+        made.run(lambda: create_and_start(made, Programs("/nowhere/program")))
     assert kinds(made.run_name) == []
 
 
@@ -106,6 +107,7 @@ def test_disks_are_slow_fail_and_rot_where_that_takes_no_mounts() -> None:
 
     async def with_programs() -> None:
         await made.create(Programs())
+        await made.processes.start(made.nodes)
         await main(made)
 
     made.run(with_programs)

@@ -122,6 +122,7 @@ def test_an_empty_cluster_of_one_node_works() -> None:
 
     async def main() -> list[str]:
         await made.create(Target())
+        await made.processes.start(made.nodes)
         return list(await made.clocks.offsets())
 
     assert made.run(main) == ["only"]

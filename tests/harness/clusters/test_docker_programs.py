@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from docker_support import NODES, cluster, is_ahead, nothing, traces
+from docker_support import NODES, cluster, create_and_start, is_ahead, nothing, traces
 
 from splitbrain.harness.basics.errors import ClusterError, NodeError, UsageError
 from splitbrain.harness.clusters.docker import engine, image
@@ -62,6 +62,7 @@ def test_a_node_runs_several_programs_with_files_environment_and_logs_of_their_o
 
     async def main() -> None:
         await made.create(Programs())
+        await made.processes.start(made.nodes)
         for node in NODES:
             seen = await look(made, node)
             assert seen["host"] == node and set(seen["reaches"]) >= set(NODES)
@@ -103,7 +104,7 @@ def test_a_program_that_is_not_there_is_told_with_its_log() -> None:
     with pytest.raises(
         NodeError, match=r"n1 crashed at start; the last lines of its log:\n.*/nowhere/program: not found"
     ):
-        made.run(lambda: made.create(Programs("/nowhere/program")))
+        made.run(lambda: create_and_start(made, Programs("/nowhere/program")))
     assert nothing(traces(made.run_name))
 
 
@@ -159,6 +160,7 @@ def test_a_dockerfile_may_make_an_image_that_has_only_the_program(tmp_path: Path
 
     async def main() -> dict[str, Any]:
         await made.create(target)
+        await made.processes.start(made.nodes)
         seen: dict[str, Any] = (await look(made, "n1"))["environment"]
         return seen
 
@@ -191,6 +193,7 @@ def test_a_node_has_ipv6_only_on_loopback() -> None:
 
     async def main() -> str:
         await made.create(Programs())
+        await made.processes.start(made.nodes)
         return Path(f"/proc/{made.members['n1'].init}/net/if_inet6").read_text()
 
     assert [line.split()[0] for line in made.run(main).splitlines()] == [f"{1:032}"]

@@ -45,6 +45,7 @@ def on_cluster(kind: str, main: Any) -> None:
     async def with_cluster() -> None:
         try:
             await made.create(Storing(), NEEDS)
+            await made.processes.start(made.nodes)
             await main(made)
         finally:
             await made.destroy()
@@ -123,6 +124,7 @@ made = importlib.import_module(sys.argv[1]).cluster(("n1", "n2"))
 
 async def main():
     await made.create(Storing(), NEEDS)
+    await made.processes.start(made.nodes)
     print(made.run_name, flush=True)
     await made.disks.impair("f", ["n1"], Impairment("hang"))
     await made.disks.impair("g", ["n2"], Impairment("slow", delay_ms=60_000))

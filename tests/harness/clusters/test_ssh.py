@@ -42,6 +42,7 @@ def on_cluster[T](
     async def with_cluster() -> T:
         try:
             await made.create(target or Target(), needs)
+            await made.processes.start(made.nodes)
             return await main(made)
         finally:
             await made.destroy()

@@ -145,6 +145,7 @@ def test_what_a_killed_agent_left_is_lifted_by_whoever_comes_next(rig: Rig, next
 async def _made_and_removed(made: SshCluster) -> None:
     try:
         await made.create(Target())
+        await made.processes.start(made.nodes)
     finally:
         await made.destroy()
 
@@ -157,6 +158,7 @@ def test_a_lost_connection_ends_its_faults_is_told_and_is_made_anew_once(rig: Ri
     async def main() -> None:
         try:
             await made.create(Target())
+            await made.processes.start(made.nodes)
             await made.network.cut("p", {"n1": ["n2"], "n2": ["n1"]})
             await made.processes.kill(["n3"])
             for node in ("n1", "n3"):

@@ -111,6 +111,7 @@ class Real(Stage):
         over = asyncio.Event()
         try:
             await made.create(Target(simulated=False), self.needs)
+            await made.processes.start(made.nodes)
             self._up.set_result((made, asyncio.get_running_loop(), over))
             await over.wait()
         finally:

@@ -76,6 +76,7 @@ def _believe(made: Any) -> None:
     async def main() -> None:
         try:
             await made.create(Programs())
+            await made.processes.start(made.nodes)
             await act()
         finally:
             await made.destroy()

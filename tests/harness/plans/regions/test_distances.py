@@ -100,6 +100,7 @@ def test_real_nodes_keep_their_distance_through_a_packet_fault(name: Any) -> Non
 
     async def main() -> None:
         await cluster.create(experiment.target, frozenset({"delay"}))
+        await cluster.processes.start(cluster.nodes)
         await experiment.target.ready(cluster)
         assert await fastest_read_ms("n1") >= 120
         assert await fastest_read_ms("n3") >= 76
