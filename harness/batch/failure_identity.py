@@ -323,6 +323,7 @@ class JudgedRun:
     """True if the budget has ended the run."""
     error: Exception | None = None
     """What the job has raised instead of making a run, or `WorkerDied`. `problem` describes it."""
+    traceback: str = ""
 
     @classmethod
     def of(cls, outcome: Outcome, judged: tuple[Judged, ...]) -> JudgedRun:

@@ -15,16 +15,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Self, cast
 
-from splitbrain.harness.basics.errors import SplitbrainError
+from splitbrain.harness.basics.errors import HarnessError, SplitbrainError
 from splitbrain.harness.batch import machines
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Job, execute
-from splitbrain.harness.batch.pool import Done, Pool
+from splitbrain.harness.batch.pool import Done, Pool, WorkerDied
 from splitbrain.harness.plans.plan import Plan
 
 _AHEAD = 4
 """How many results per worker may wait for that of an earlier job."""
+
+_DEATHS_MAX = 5
+"""More dead workers than this suggest a problem that would kill every worker."""
 
 type Steps[Finding] = Generator[Job, JudgedRun, Finding]
 """An experiment. It yields what to run next, receives the run, and returns what it has found out.
@@ -134,7 +137,8 @@ class Runner:
     def conduct[Key, Finding](self, experiments: Mapping[Key, Steps[Finding]]) -> Generator[tuple[Key, Finding]]:
         """Executes experiments side by side, and yields the finding of each as it ends.
 
-        They begin in their order. One for which the budget has no room yields nothing.
+        They begin in their order. One for which the budget has no room yields nothing. Raises `HarnessError` if
+        workers keep dying.
         """
         unbegun, findings = deque(experiments), deque[tuple[Key, Finding]]()
         waiting: deque[Job] = deque()
@@ -151,7 +155,11 @@ class Runner:
                     advance(unbegun.popleft(), None)
                 yield waiting.popleft() if waiting and self.admits(waiting[0].plan) else None
 
+        deaths = 0
         for job, run in self.as_completed(admitted()):
+            deaths += isinstance(run.error, WorkerDied)
+            if deaths > _DEATHS_MAX:
+                raise HarnessError(f"{deaths} worker processes died, most recently in {job.tag}: {run.problem}")
             if run.is_cut_off:
                 self._give_up()
             else:
@@ -186,4 +194,6 @@ def _run_of(done: Done) -> JudgedRun:
         return cast("JudgedRun", done.result)
     problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
     nothing = JudgedRun(done.tag.plan.seed, (), problem, "", 0, 0.0, 0.0)
-    return replace(nothing, error=done.failure, is_cut_off=done.is_stopped, is_abandoned=done.is_stopped)
+    if done.is_stopped:
+        return replace(nothing, is_cut_off=True, is_abandoned=True)
+    return replace(nothing, error=done.failure, traceback=done.traceback)

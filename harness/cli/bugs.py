@@ -21,7 +21,9 @@ from splitbrain.harness.cli.options import (
 from splitbrain.harness.terminal.output import echo, saving
 
 if TYPE_CHECKING:
-    from splitbrain.harness.selftest.published import Reproduction, SeedResult
+    from splitbrain.harness.batch.failure_identity import JudgedRun
+    from splitbrain.harness.documents.commands import SeedDocument
+    from splitbrain.harness.selftest.published import Release, Reproduction
 
 
 @click.group("bugs", invoke_without_command=True)
@@ -83,9 +85,9 @@ def reproduce_command(
     public registries, verified and cached. The exit code is 0 if the bug occurred and the fixed version passed, 1 if
     the bug did not occur or the fixed version failed, and 3 if the runs were inconclusive.
     """
-    from splitbrain.harness.batch.pool import local_processors
+    from splitbrain.harness.batch.budget import Budget
+    from splitbrain.harness.batch.runner import runner_for
     from splitbrain.harness.selftest import published
-    from splitbrain.harness.selftest.published import Reproduction, release_label, reproduce
     from splitbrain.harness.terminal import show
 
     bug = published.load_bug(name)
@@ -93,34 +95,25 @@ def reproduce_command(
     if not as_json:
         out.print(f"[bold]{show.plain(bug.title)}[/]  {show.plain(bug.system)}, found by {show.plain(bug.found_by)}")
         out.print(f"  {show.plain(bug.story.strip())}")
-    outcome = None
-    for step in reproduce(
-        bug,
-        seeds_max=seeds or 10 * bug.seeds,
-        clean_seeds=clean_seeds,
-        jobs=jobs or local_processors(),
-        runs=runs_root,
-        budget_s=limit_s(budget),
-        cpu_budget_s=limit_s(cpu_budget),
-    ):
-        if isinstance(step, Reproduction):
-            outcome = step
-        elif not as_json:
-            release, tried = step
-            out.print(f"  {show.plain(release_label(bug, release))}  seed {tried.seed}: {_result_text(tried)}")
-    assert outcome is not None, "the last step is the result"
+
+    def watch(release: Release, run: JudgedRun) -> None:
+        if not as_json:
+            label, row = published.release_label(bug, release), published.seed_row(bug, run)
+            out.print(f"  {show.plain(label)}  seed {run.seed}: {_result_text(row)}")
+
+    with runner_for([], runs_root, Budget(limit_s(budget), limit_s(cpu_budget)), jobs=jobs) as runner:
+        outcome = published.reproduce(bug, runner, watch, seeds_max=seeds or 10 * bug.seeds, clean_seeds=clean_seeds)
     echo(json.dumps(outcome.to_json())) if as_json else _show(outcome)
     return outcome.verdict.exit_code
 
 
-def _result_text(tried: SeedResult) -> str:
+def _result_text(row: SeedDocument) -> str:
     from splitbrain.harness.terminal import show
 
-    verdict = show.verdict(tried.verdict.value)
-    if tried.shown:
-        claim, message = tried.shown
-        return f"{verdict}  {show.plain(printed_checker_name(claim))}: {show.plain(message)}"
-    return f"{verdict}  {show.plain(tried.problem)}" if tried.problem else verdict
+    verdict = show.verdict(row["verdict"])
+    if row["claim"]:
+        return f"{verdict}  {show.plain(printed_checker_name(row['claim']))}: {show.plain(row['message'])}"
+    return f"{verdict}  {show.plain(row['problem'])}" if row["problem"] else verdict
 
 
 def _show(outcome: Reproduction) -> None:
@@ -135,7 +128,7 @@ def _show(outcome: Reproduction) -> None:
     if found is None:
         out.print(f"{verdict}  {show.plain(bug.name)} did not occur in {len(outcome.broken)} runs")
         return
-    held = sum(one.verdict is Verdict.PASS for one in outcome.repaired)
+    held = sum(one.result.verdict is Verdict.PASS for one in outcome.repaired)
     control = f"; {show.plain(release_label(bug, bug.repaired))} held in {held} of {len(outcome.repaired)} runs"
     after = f"after {len(outcome.broken)} runs and {outcome.seconds:.0f} s"
     out.print(f"{verdict}  {show.plain(bug.name)} occurred {after}{control if outcome.repaired else ''}")

@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING, cast
 
 import click
 
+from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.cli.options import (
     batch_options,
     claim_option,
     json_option,
     limit_s,
+    ray_option,
     run_argument,
     stored_runs_option,
 )
@@ -31,9 +33,16 @@ if TYPE_CHECKING:
 @stored_runs_option
 @claim_option
 @batch_options("5m")
+@ray_option
 @json_option
 def command(
-    run: Path, claim: str | None, budget: str, as_json: bool, jobs: int | None = None, cpu_budget: str | None = None
+    run: Path,
+    claim: str | None,
+    budget: str,
+    as_json: bool,
+    jobs: int | None = None,
+    cpu_budget: str | None = None,
+    ray: str | None = None,
 ) -> int:
     """Find out why RUN failed, by repeating it with other faults and seeds. RUN defaults to the latest failed run.
 
@@ -54,7 +63,7 @@ def command(
     failure = KnownFailure.of(folder, claim, "explain")
     budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
     try:
-        found = explained(folder, failure, budget_s, jobs=jobs, cpu_budget_s=cpu_budget_s)
+        found = explained(folder, failure, budget_s, jobs=jobs, cpu_budget_s=cpu_budget_s, ray=ray)
     except KeyboardInterrupt:
         if so_far := Explanation.read(folder):
             _show(so_far, folder, failure, as_json, exit_code=128 + signal.SIGINT)
@@ -90,9 +99,11 @@ def explained(
     *,
     jobs: int | None = None,
     cpu_budget_s: float = math.inf,
+    ray: str | None = None,
 ) -> Explanation:
     """Runs the experiments with a progress line, and updates the finding and its report, also after an interrupt."""
     from splitbrain.harness.batch.attempts import attempts, jobs_for
+    from splitbrain.harness.batch.machines import choose_pool
     from splitbrain.harness.failures.explain import Experiments
     from splitbrain.harness.failures.findings import publish, save_smallest
     from splitbrain.harness.failures.reduction import wait_longer
@@ -102,14 +113,17 @@ def explained(
     from splitbrain.harness.terminal.show import note_other_version
 
     note_other_version(folder)
-    jobs = jobs_for(stored.read_plan(folder), jobs)
+    plan = stored.read_plan(folder)
+    if ray and folder.files.is_dir():
+        raise UsageError(f"--ray cannot explain {folder.path}: only this machine has the files of an imported run")
+    jobs, workers = choose_pool(ray, jobs if ray else jobs_for(plan, jobs), [plan])
     with with_imported_files(folder):
         experiments = Experiments(folder, failure, budget_s, runs_max, jobs, cpu_budget_s)
         others = failure.others_in(experiments.reduction.recorded.plan)
         try:
             with (
                 AttemptsProgress("explaining", lambda: experiments.stage, budget_s, cpu_budget_s) as progress,
-                attempts(jobs, failure, progress.tell, with_patterns=True, others=others) as pool,
+                attempts(jobs, failure, progress.tell, with_patterns=True, others=others, pool=workers) as pool,
             ):
                 experiments.run(pool)
                 if experiments.reduction.replays or pool.budget.within():

@@ -6,19 +6,18 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import closing
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from splitbrain.harness.basics import invocation, plugins
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.budget import Budget
-from splitbrain.harness.batch.pool import Lost, Task, local_processors
+from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.cli.options import limit_s
-from splitbrain.harness.contracts.target import Bug
+from splitbrain.harness.documents.commands import LostTask
+from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.selftest import selftest
-from splitbrain.harness.selftest.selftest import BugSearch, CleanRun, Scorecard
+from splitbrain.harness.selftest.selftest import BugRow, Scorecard, Task, TrialRow
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.terminal.progress import Ticker
@@ -37,6 +36,7 @@ def run_selftest(
     budget: str | None,
     cpu_budget: str | None,
     gate: bool,
+    ray: str | None = None,
 ) -> int:
     """Executes the searches and the runs of correct stores, and returns the exit code."""
     if programs:
@@ -46,16 +46,18 @@ def run_selftest(
     if clean_seeds is None:
         clean_seeds = 1 if gate else 10  # one gate has many runs
     make_tasks = selftest.gate_tasks if gate else partial(selftest.tasks, seeds_max=seeds)
-    tasks = make_tasks(targets, clean_seeds=clean_seeds, repeats=repeat, only_bugs=bugs, nodes=nodes)
+    tasks = list(make_tasks(targets, clean_seeds=clean_seeds, repeats=repeat, only_bugs=bugs, nodes=nodes))
     if repeat and (skipped := selftest.unreachable(targets, nodes)):
         echo(f"note: skipped {', '.join(skipped)}: TCP never duplicates messages", err=True)
-    results = []
-    performing = Budget(limit_s(budget), limit_s(cpu_budget)).perform(tasks, jobs or local_processors())
-    with Progress(tasks) as progress, closing(performing) as performed:
-        for result in performed:
-            results.append(result)
-            progress.take(result)
-    card = replace(Scorecard.of(results, time.monotonic() - began), unstarted=len(tasks) - len(results))
+    card = Scorecard({task.row for task in tasks}, unstarted=len(tasks))
+    plans = [Plan.build({"target": target, **nodes}) for target in {row.target for row in card.rows}]
+    runner = runner_for(plans, budget=Budget(limit_s(budget), limit_s(cpu_budget)), jobs=jobs, ray=ray)
+    with Progress(tasks) as progress, runner:
+        for task, lost in runner.conduct({task: task.perform() for task in tasks}):
+            card.unstarted -= 1
+            card.lost += [lost] if lost else []
+            progress.take(task.row, lost)
+    card.wall_s = time.monotonic() - began
     if as_json:
         echo(json.dumps(card.to_json()))
     else:
@@ -72,7 +74,7 @@ def _show(card: Scorecard) -> None:
     out = show.console()
     if not out.is_terminal:
         out.width = 200  # wrapped columns would be hard to search in a log
-    out.print(f"{show.verdict(card.verdict.value)}  {card.summary()}; {card.wall_s:g} s")
+    out.print(f"{show.verdict(card.verdict.value)}  {card.summary()}; {card.wall_s:.1f} s")
     if card.bugs:
         table = show.table("store", "bug", "found", "seeds", "virtual s", "wall s", "faults", "workload", "found as")
         for row in card.bugs:
@@ -90,113 +92,76 @@ def _show(card: Scorecard) -> None:
             )
         out.print(table)
     if card.trials:
-        verdicts = list(card.trials[0].verdicts)
-        table = show.table("correct store", "workload", "faults", "runs", *verdicts, "seconds per run")
-        for trial in card.trials:
+        table = show.table("correct store", "workload", "faults", "runs", *Verdict, "seconds per run")
+        for trial in (row.to_json() for row in card.trials):
             table.add_row(
-                show.plain(trial.target),
-                show.plain(trial.workload),
-                show.plain(", ".join(trial.nemeses)),
-                str(trial.runs),
-                *(str(trial.verdicts[verdict]) for verdict in verdicts),
-                f"{trial.wall_s:g}",
+                show.plain(trial["target"]),
+                show.plain(trial["workload"]),
+                show.plain(", ".join(trial["nemeses"])),
+                str(trial["runs"]),
+                *(str(trial[verdict.value]) for verdict in Verdict),
+                f"{trial['wall_s']:g}",
             )
         out.print(table)
     for lost in card.lost:
-        out.print(f"crashed: {show.plain(lost.name)}: {show.plain(lost.why)}")
-
-
-# Selftest progress, printed to standard error.
-#
-# On a terminal, one line is updated in place. In a log, one line is printed per planted bug and per trial (a test of a
-# correct store). In both cases, missed bugs, false alarms and crashes are reported immediately.
-
-Group = tuple[str, str | int]
-"""A key that groups self-test results: (target, bug name) or (target, trial index)."""
+        out.print(f"crashed: {show.plain(lost['name'])}: {show.plain(lost['why'])}")
 
 
 class Progress(Ticker):
-    """The progress display of `splitbrain selftest`.
+    """The progress of a selftest. Missed bugs, false alarms and crashes are printed at once.
 
-    If standard error is not a terminal, a line is printed whenever all tasks for one planted bug or one trial have
-    finished.
+    On a terminal, one line is updated in place. A log gets a line whenever all tasks of a bug or a trial have ended.
     """
 
     plain = False
 
     def __init__(self, tasks: Sequence[Task]) -> None:
         super().__init__()
-        self._tasks = len(tasks)
-        self._due = Counter(map(_group_of, tasks))
+        self._due = Counter(task.row for task in tasks)
         self._began = time.monotonic()
         self._done = self._found = self._passed = self._wrong = 0
-        self._groups: dict[Group, list[BugSearch | CleanRun]] = {}
-        self._watched = sys.stderr.isatty()
 
-    def take(self, result: BugSearch | CleanRun | Lost) -> None:
-        """Counts one self-test result. Crashes, missed bugs and runs that did not pass are printed immediately."""
+    def take(self, row: BugRow | TrialRow, lost: LostTask | None = None) -> None:
+        """Counts the latest result of a row, or a task that was lost instead."""
         self._done += 1
-        if problem := _problem(result):
+        problem = f"CRASHED {lost['name']}: {lost['why']}" if lost else _latest_problem(row)
+        if problem:
             self._wrong += 1
-            self.console.print(problem, style="bold red")
-        if isinstance(result, Lost):
-            for line in result.traceback.splitlines():
-                self.console.print(f"  {show.bare(line)}")
-            return
-        self._found += isinstance(result, BugSearch) and result.found is not None
-        self._passed += isinstance(result, CleanRun) and result.verdict is Verdict.PASS
-        if not self._watched:
-            self._group(result)
-
-    def _group(self, result: BugSearch | CleanRun) -> None:
-        which = result.target, result.bug if isinstance(result, BugSearch) else result.trial
-        group = self._groups.setdefault(which, [])
-        group.append(result)
-        if len(group) == self._due[which]:
-            self.console.print(f"[{self._done}/{self._tasks}] {_group_line(group)}")
+            self.console.print(show.bare(problem), style="bold red")
+        elif isinstance(row, BugRow):
+            self._found += 1
+        else:
+            self._passed += 1
+        for line in lost["traceback"].splitlines() if lost else ():
+            self.console.print(f"  {show.bare(line)}")
+        if len(row.results) == self._due[row] and not sys.stderr.isatty():
+            wall_s = sum(result.wall_s for result in row.results)
+            self.console.print(f"[{self._done}/{self._due.total()}] {row.target} {_summary(row)} ({wall_s:.1f} s)")
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began
         return (
-            f"{self._done} of {self._tasks} done in {elapsed_s:.0f} s · {self._found} bugs found · "
+            f"{self._done} of {self._due.total()} done in {elapsed_s:.0f} s · {self._found} bugs found · "
             f"{self._passed} runs of correct stores passed · {self._wrong} problems"
         )
 
 
-def _group_of(task: Task) -> Group:
-    target, what, *_ = task.args
-    return target, what.name if isinstance(what, Bug) else what
+def _latest_problem(row: BugRow | TrialRow) -> str:
+    """Describes a missed bug or a run that did not pass. Returns an empty string for any other result."""
+    if isinstance(row, BugRow):
+        search = row.results[-1]
+        why = f"; a run crashed: {search.problem}" if search.problem else ""
+        return "" if search.found else f"NOT FOUND {row.target} {row.bug.name} in {search.seeds} seeds{why}"
+    run = row.results[-1]
+    verdict = run.result.verdict
+    word = "FALSE ALARM" if verdict is Verdict.FAIL else verdict.value.upper()
+    which = f"{row.target} trial {row.trial} ({row.workload}) seed {run.seed}"
+    return "" if verdict is Verdict.PASS else f"{word} {which}: {selftest.why_of(run)}"
 
 
-def _problem(result: BugSearch | CleanRun | Lost) -> str:
-    """Describes a self-test problem: a crash, a missed bug or a run that did not pass.
-
-    Returns an empty string if `result` is not a problem.
-    """
-    match result:
-        case Lost(name, why):
-            return f"CRASHED {show.bare(name)}: {show.bare(why)}"
-        case BugSearch(found=None):
-            why = f"; a run crashed: {show.bare(result.problem)}" if result.problem else ""
-            return f"NOT FOUND {result.target} {result.bug} in {result.seeds_max} seeds{why}"
-        case CleanRun() if result.verdict is not Verdict.PASS:
-            word = "FALSE ALARM" if result.verdict is Verdict.FAIL else result.verdict.value.upper()
-            which = f"{result.target} trial {result.trial + 1} ({result.workload}) seed {result.seed}"
-            return f"{word} {which}: {show.bare(result.why)}"
-        case _:
-            return ""
-
-
-def _group_line(group: list[BugSearch | CleanRun]) -> str:
-    hunts = [one for one in group if isinstance(one, BugSearch)]
-    first = group[0]
-    wall_s = sum(one.wall_s for one in group)
-    if isinstance(first, BugSearch):
-        finds = [one.found for one in hunts if one.found]
-        what = f", as {finds[0]['anomaly']}" if finds else ""
-        seeds = f" in {' '.join(str(one['seeds']) for one in finds)} seeds" if finds else ""
-        return f"{first.target} {first.bug}: found {len(finds)} of {len(group)}{seeds}{what} ({wall_s:.1f} s)"
-    passed = sum(isinstance(one, CleanRun) and one.verdict is Verdict.PASS for one in group)
-    return (
-        f"{first.target} trial {first.trial + 1} ({first.workload}): {passed} of {len(group)} passed ({wall_s:.1f} s)"
-    )
+def _summary(row: BugRow | TrialRow) -> str:
+    if isinstance(row, TrialRow):
+        return f"trial {row.trial} ({row.workload}): {row.to_json()['pass']} of {len(row.results)} passed"
+    finds = [search.found for search in row.results if search.found]
+    how = f" in {' '.join(str(one['seeds']) for one in finds)} seeds, as {finds[0]['anomaly']}" if finds else ""
+    return f"{row.bug.name}: found {len(finds)} of {len(row.results)}{how}"

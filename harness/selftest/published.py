@@ -4,11 +4,8 @@ Each bug is described in a YAML file in `splitbrain/bugs`, which is named after 
 """
 
 import json
-import math
 import time
-from collections import deque
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from importlib.resources import files
@@ -24,16 +21,16 @@ from splitbrain.harness.basics.options import ReadAs
 from splitbrain.harness.basics.text import no_such
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.basics.yaml_files import Strict
-from splitbrain.harness.batch.budget import Budget
-from splitbrain.harness.batch.failure_identity import Judged
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.pool import WorkerPool
+from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
+from splitbrain.harness.batch.judged_run import Job, Keep
+from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.documents.commands import ReproductionDocument, SeedDocument
 from splitbrain.harness.images.downloads import Package
 from splitbrain.harness.plans import targets
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running.admission import download_packages
+from splitbrain.harness.selftest.selftest import shown_in
 from splitbrain.harness.verdicts.rule import Tally
 
 FOLDER = Path(str(files("splitbrain"))) / "bugs"
@@ -173,36 +170,6 @@ def parse_bug(file: Path) -> PublishedBug:
 
 
 @dataclass(frozen=True, slots=True)
-class SeedResult:
-    """The result of a run with one seed.
-
-    If the bug occurred, `shown` is a pair of the violated claim's id and the violation's message. `problem` is the
-    reason for an inconclusive run or an error.
-    """
-
-    seed: int
-    verdict: Verdict
-    shown: tuple[str, str] | None
-    problem: str
-    folder: str
-    wall_s: float
-    cpu_s: float = 0.0
-    is_outage: bool = False
-
-    def to_json(self) -> SeedDocument:
-        claim, message = self.shown or (None, None)
-        return {
-            "seed": self.seed,
-            "verdict": self.verdict.value,
-            "claim": claim,
-            "message": message,
-            "problem": self.problem or None,
-            "run": self.folder or None,
-            "wall_s": round(self.wall_s, 1),
-        }
-
-
-@dataclass(frozen=True, slots=True)
 class Reproduction:
     """The runs of a bug's affected version (`broken`) and fixed version (`repaired`).
 
@@ -210,24 +177,24 @@ class Reproduction:
     """
 
     bug: PublishedBug
-    broken: tuple[SeedResult, ...]
-    repaired: tuple[SeedResult, ...]
+    broken: tuple[JudgedRun, ...]
+    repaired: tuple[JudgedRun, ...]
     seconds: float
     """The wall time until the bug occurred, excluding downloads."""
     is_cut_short: bool = False
     """True if a budget prevented some runs."""
 
     @property
-    def found(self) -> SeedResult | None:
-        return next((one for one in self.broken if one.shown), None)
+    def found(self) -> JudgedRun | None:
+        return next((run for run in self.broken if shown_in(run, self.bug.shows_as)), None)
 
     @property
     def verdict(self) -> Verdict:
         """The verdict of the reproduction. A pass needs the bug, and one pass of the fixed version if that ran."""
-        is_searched = any(run.verdict in (Verdict.PASS, Verdict.FAIL) for run in self.broken)
+        is_searched = any(run.result.verdict in (Verdict.PASS, Verdict.FAIL) for run in self.broken)
         if self.found is None and is_searched and not self.is_cut_short:
             return Verdict.FAIL
-        fixed = Tally.of(self.repaired)
+        fixed = Tally.of(run.result for run in self.repaired)
         has_held = fixed.passes > 0 or not fixed.runs
         return fixed.verdict(is_enough=self.found is not None and has_held and not self.is_cut_short)
 
@@ -236,87 +203,64 @@ class Reproduction:
             "bug": self.bug.name,
             "verdict": self.verdict.value,
             "seconds": round(self.seconds, 1),
-            "broken": {"version": self.bug.broken.version, "runs": [one.to_json() for one in self.broken]},
-            "repaired": {"version": self.bug.repaired.version, "runs": [one.to_json() for one in self.repaired]},
+            "broken": {"version": self.bug.broken.version, "runs": [seed_row(self.bug, run) for run in self.broken]},
+            "repaired": {
+                "version": self.bug.repaired.version,
+                "runs": [seed_row(self.bug, run) for run in self.repaired],
+            },
         }
+
+
+def seed_row(bug: PublishedBug, run: JudgedRun) -> SeedDocument:
+    shown, result = shown_in(run, bug.shows_as), run.result
+    return {
+        "seed": run.seed,
+        "verdict": result.verdict.value,
+        "claim": shown.claim if shown else None,
+        "message": shown.message if shown else None,
+        "problem": (run.problem if result.verdict in (Verdict.PASS, Verdict.FAIL) else result.why) or None,
+        "run": run.folder or None,
+        "wall_s": round(run.wall_s, 1),
+    }
 
 
 def reproduce(
     bug: PublishedBug,
+    runner: Runner,
+    watch: Callable[[Release, JudgedRun], object],
     *,
     seeds_max: int,
     clean_seeds: int,
-    jobs: int,
-    runs: Path,
-    budget_s: float = math.inf,
-    cpu_budget_s: float = math.inf,
-) -> Iterator[tuple[Release, SeedResult] | Reproduction]:
-    """Yields the release and result of each finished run. The last item is the overall `Reproduction`.
+) -> Reproduction:
+    """Passes each run to `watch` as well. Raises an error if a download fails or the plan is unsupported."""
 
-    Raises an error if `download` fails or the plan is unsupported.
-    """
-    tried: dict[str, list[SeedResult]] = {"broken": [], "repaired": []}
+    def runs_of(release: Release, seeds: Iterable[int]) -> Iterator[JudgedRun]:
+        claimed = {claim.id for claim in resolve(bug.plan_of(release, 0)).claims}
+        for _, run in runner.results(Job(bug.plan_of(release, seed), keeping=Keep.FAILURES) for seed in seeds):
+            if isinstance(run.error, SplitbrainError):
+                raise run.error
+            is_shown = shown_in(run, bug.shows_as)
+            judged = tuple(one if is_shown or one.claim in claimed else _as_unrelated(one) for one in run.judged)
+            watch(release, counted := replace(run, judged=judged))
+            yield counted
+
     _download(bug, bug.broken)
-    began = time.monotonic()
-    budget = Budget(budget_s, cpu_budget_s)
-    with closing(_runs(bug, bug.broken, range(seeds_max), jobs, runs, budget)) as results:
-        for one in results:
-            tried["broken"].append(one)
-            yield bug.broken, one
-            if one.shown:
-                break
+    began, broken = time.monotonic(), []
+    for run in runs_of(bug.broken, range(seeds_max)):
+        broken.append(run)
+        if shown_in(run, bug.shows_as):
+            break
     seconds = time.monotonic() - began
-    first = tried["broken"][-1].seed if tried["broken"] else 0
+    first, repaired = broken[-1].seed if broken else 0, []
     if clean_seeds:
         _download(bug, bug.repaired)
-    for one in _runs(bug, bug.repaired, range(first, first + clean_seeds), jobs, runs, budget):
-        tried["repaired"].append(one)
-        yield bug.repaired, one
-    is_searched = len(tried["broken"]) == seeds_max or any(run.shown for run in tried["broken"])
-    is_cut_short = not is_searched or len(tried["repaired"]) < clean_seeds
-    yield Reproduction(bug, tuple(tried["broken"]), tuple(tried["repaired"]), seconds, is_cut_short)
+        repaired += runs_of(bug.repaired, range(first, first + clean_seeds))
+    return Reproduction(bug, tuple(broken), tuple(repaired), seconds, is_cut_short=runner.unfinished > 0)
 
 
 def _download(bug: PublishedBug, release: Release) -> None:
-    """Downloads a release before its runs start.
-
-    A download failure is then reported only once, and the download does not count as run time.
-    """
+    """Downloads a release before its runs start, so that a failure is reported once, and takes no run's time."""
     download_packages(resolve(bug.plan_of(release, 0)))
-
-
-def _runs(
-    bug: PublishedBug, release: Release, seeds: Iterable[int], jobs: int, runs: Path, budget: Budget
-) -> Generator[SeedResult]:
-    """Executes one run per seed in parallel, and yields the results in order of completion."""
-    waiting = deque(seeds)
-    budget.release()
-    with WorkerPool(jobs) as workers:
-
-        def begin_next() -> bool:
-            if not (waiting and budget.admits(plan := bug.plan_of(release, waiting[0]), workers)):
-                return False
-            seed = waiting.popleft()
-            budget.begin(seed, plan, workers)
-            workers.begin(seed, _run, bug, release, seed, runs)
-            return True
-
-        for done in budget.results(workers, begin_next):
-            if done.is_stopped:
-                continue
-            if isinstance(done.failure, SplitbrainError):
-                raise done.failure
-            yield done.result or SeedResult(done.tag, Verdict.ERROR, None, done.traceback or str(done.failure), "", 0.0)
-
-
-def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResult:
-    plan = bug.plan_of(release, seed)
-    expected = {claim.id: claim.expect.name for claim in resolve(plan).claims}
-    run = run_and_judge(plan, plan.expect, runs, Keep.FAILURES)
-    shown = next(filter(None, (_shown(bug, expected.get(one.claim, one.claim), one) for one in run.judged)), None)
-    result = run.result_for([one if shown or one.claim in expected else _as_unrelated(one) for one in run.judged])
-    problem = run.problem if result.verdict in (Verdict.PASS, Verdict.FAIL) else result.why
-    return SeedResult(seed, result.verdict, shown, problem, run.folder, run.wall_s, run.cpu_s, result.is_outage)
 
 
 def _as_unrelated(default: Judged) -> Judged:
@@ -324,15 +268,6 @@ def _as_unrelated(default: Judged) -> Judged:
     if not default.sightings:
         return default
     return replace(default, verdict=Verdict.INCONCLUSIVE, why=default.sightings[0].message)
-
-
-def _shown(bug: PublishedBug, check: str, judged: Judged) -> tuple[str, str] | None:
-    if judged.verdict is not Verdict.FAIL:
-        return None
-    fitting = [one.message for one in judged.sightings if one.anomaly in bug.shows_as or check in bug.shows_as]
-    if not fitting and check in bug.shows_as:
-        fitting = [judged.why]
-    return (judged.claim, fitting[0]) if fitting else None
 
 
 # The page of all published bugs, written by `splitbrain bugs --markdown FILE`.

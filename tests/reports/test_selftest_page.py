@@ -7,16 +7,17 @@ import pytest
 
 from splitbrain.harness.basics.errors import RecordingError, UsageError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.pool import Lost
+from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.documents.commands import DetectionDocument
-from splitbrain.harness.selftest.selftest import BugSearch, CleanRun, Scorecard
+from splitbrain.harness.selftest.selftest import BugRow, BugSearch, Scorecard, TrialRow
 from splitbrain.reports.selftest import BEGIN, END, markdown, page, write_selftest
+from tests.harness.selftest.test_scorecard import run_with
 from tests.reports.markup import parse
 
 HOSTILE = "<script>alert(1)</script>\u202e|`x`\n![a](http://b)"
 
 
-def document(*more: Any, bug: str = "loses-writes", story: str = "forgets writes") -> dict[str, Any]:
+def document(*more: Any, lost: Any = (), bug: str = "loses-writes", story: str = "forgets writes") -> dict[str, Any]:
     """What `selftest --json` prints."""
     found = DetectionDocument(
         seeds=3,
@@ -27,8 +28,9 @@ def document(*more: Any, bug: str = "loses-writes", story: str = "forgets writes
         anomaly="stale-read",
         message="A read was stale.",
     )
-    clean = CleanRun("store", 0, "register", ("kill", "packet"), 0, Verdict.PASS, "", 0.25)
-    return Scorecard.of([BugSearch("store", bug, story, found, 50, 36, 1.5), clean, *more], 12.3).to_json()
+    searched = BugRow("store", Bug(bug, story, ()), [BugSearch(found, 3, 36, 1.5)])
+    clean = TrialRow("store", 1, "register", ("kill", "packet"), [run_with(Verdict.PASS)])
+    return Scorecard([searched, clean, *more], list(lost), 12.3).to_json()
 
 
 def test_both_tables_are_written() -> None:
@@ -47,9 +49,10 @@ def test_the_page_tells_the_same() -> None:
 
 
 def test_what_is_wrong_is_told_in_both() -> None:
-    missed = BugSearch("store", "hidden", "cannot be seen", None, 50, 600, 60)
-    blamed = CleanRun("other", 1, "set", (), 4, Verdict.FAIL, "promise: lost 3", 0.2)
-    told = document(missed, blamed, Lost("store: a task", "its process was ended by SIGKILL"))
+    missed = BugRow("store", Bug("hidden", "cannot be seen", ()), [BugSearch(None, 50, 600, 60)])
+    blamed = TrialRow("other", 2, "set", (), [run_with(Verdict.FAIL, seed=4, why="lost 3")])
+    lost = {"name": "store: a task", "why": "its process was ended by SIGKILL", "traceback": ""}
+    told = document(missed, blamed, lost=[lost])
     wrong = [
         ("store hidden", "not found in 1 of 1 search"),
         ("other trial 2", "seed 4: promise: lost 3"),

@@ -14,8 +14,9 @@ from splitbrain.harness.batch import pool
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.cli import bugs, declarations, explain, findings, shrink, verify
 from splitbrain.harness.selftest import published
-from splitbrain.harness.selftest.published import Reproduction, SeedResult
+from splitbrain.harness.selftest.published import Reproduction
 from tests.harness.cli.conftest import Splitbrain
+from tests.harness.selftest.test_scorecard import run_with
 
 COMMANDS = [
     *(module.command for module in (explain, findings, shrink, verify)),
@@ -107,6 +108,6 @@ def test_extra_runs_that_a_budget_cuts_short_count_for_no_target(
 
 
 def test_a_bug_that_a_budget_left_no_time_to_find_is_not_missed() -> None:
-    bug, passed = published.load_bug("kafka-power-loss"), (SeedResult(0, Verdict.PASS, None, "", "", 1),)
+    bug, passed = published.load_bug("kafka-power-loss"), (run_with(Verdict.PASS),)
     assert Reproduction(bug, passed, (), 1).verdict is Verdict.FAIL
     assert Reproduction(bug, passed, (), 1, is_cut_short=True).verdict is Verdict.INCONCLUSIVE

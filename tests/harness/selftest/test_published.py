@@ -8,9 +8,11 @@ import yaml
 
 from splitbrain.harness.basics.errors import PlanError, UnknownName
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.selftest import published
-from splitbrain.harness.selftest.published import PublishedBug, Reproduction, SeedResult, reproduce
+from splitbrain.harness.selftest.published import PublishedBug, Reproduction, reproduce
+from tests.harness.selftest.test_scorecard import run_with
 
 BUG = """
 system: A store
@@ -33,11 +35,16 @@ def written(folder: Path, text: str = BUG) -> Path:
     return file
 
 
+def reproduced(bug: PublishedBug, folder: Path, watch=lambda *_: None, **seeds: int) -> Reproduction:
+    with runner_for([], folder / "runs", jobs=1) as runner:
+        return reproduce(bug, runner, watch, **seeds)
+
+
 @pytest.mark.system
 def test_the_search_ends_at_the_seed_that_shows_the_bug_and_the_repaired_version_holds(tmp_path: Path) -> None:
     bug = published.load_bug(str(written(tmp_path)))
-    *runs, result = reproduce(bug, seeds_max=20, clean_seeds=2, jobs=1, runs=tmp_path / "runs")
-    assert isinstance(result, Reproduction)
+    runs = []
+    result = reproduced(bug, tmp_path, lambda _, run: runs.append(run), seeds_max=20, clean_seeds=2)
     assert result.found is not None and result.found == result.broken[-1]
     assert result.verdict is Verdict.PASS, result.to_json()
     assert len(runs) == len(result.broken) + 2
@@ -47,17 +54,17 @@ def test_the_search_ends_at_the_seed_that_shows_the_bug_and_the_repaired_version
 @pytest.mark.long
 def test_a_bug_that_does_not_show_or_that_the_repaired_version_has_as_well_is_a_failure(tmp_path: Path) -> None:
     sound = published.load_bug(str(written(tmp_path, BUG.replace("async-replica", "raft"))))
-    *_, result = reproduce(sound, seeds_max=1, clean_seeds=0, jobs=1, runs=tmp_path / "runs")
-    assert isinstance(result, Reproduction) and result.found is None and result.verdict is Verdict.FAIL
+    result = reproduced(sound, tmp_path, seeds_max=1, clean_seeds=0)
+    assert result.found is None and result.verdict is Verdict.FAIL
     unrepaired = published.load_bug(str(written(tmp_path, BUG.replace("target: raft", "target: async-replica"))))
-    *_, result = reproduce(unrepaired, seeds_max=20, clean_seeds=1, jobs=1, runs=tmp_path / "runs")
-    assert isinstance(result, Reproduction) and result.verdict is Verdict.FAIL
+    result = reproduced(unrepaired, tmp_path, seeds_max=20, clean_seeds=1)
+    assert result.verdict is Verdict.FAIL
 
 
 def test_a_repaired_version_that_fails_in_another_way_has_not_held(tmp_path: Path) -> None:
     bug = published.load_bug(str(written(tmp_path)))
-    shown = SeedResult(0, Verdict.FAIL, ("linearizable", "a stale read"), "", "", 1.0)
-    passed, failed = (SeedResult(0, verdict, None, "", "", 1.0) for verdict in (Verdict.PASS, Verdict.FAIL))
+    shown, passed = run_with(Verdict.FAIL, bug.shows_as[0]), run_with(Verdict.PASS)
+    failed = run_with(Verdict.FAIL, "converges")
     assert Reproduction(bug, (shown,), (passed,), 1.0).verdict is Verdict.PASS
     assert Reproduction(bug, (shown,), (passed, failed), 1.0).verdict is Verdict.FAIL
 

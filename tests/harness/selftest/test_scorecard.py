@@ -5,30 +5,26 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.pool import Lost
-from splitbrain.harness.documents.commands import DetectionDocument
-from splitbrain.harness.selftest.selftest import BugSearch, CleanRun, Scorecard
+from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
+from splitbrain.harness.contracts.target import Bug
+from splitbrain.harness.selftest.selftest import BugRow, BugSearch, Scorecard, Shown, TrialRow
+
+LOST = {"name": "a task", "why": "died", "traceback": ""}
 
 
-def hunt(bug: str = "b", seeds: int | None = 1, first: int = 0, virtual_s: float = 12) -> BugSearch:
-    found = seeds and DetectionDocument(
-        seeds=seeds,
-        seed=first + seeds - 1,
-        workload="register",
-        nemeses=("kill",),
-        claim="c",
-        anomaly=f"shown-by-{first}",
-        message="m",
-    )
-    return BugSearch("t", bug, "is wrong", found or None, 50, virtual_s, 0.5)
+def hunt(seeds: int | None = 1, first: int = 0, virtual_s: float = 12) -> BugSearch:
+    found = seeds and Shown("c", f"shown-by-{first}", "m").detection(seeds, first + seeds - 1, "register", ["kill"])
+    return BugSearch(found or None, seeds or 50, virtual_s, 0.5)
 
 
-def clean(verdict: Verdict, seed: int = 0, trial: int = 0) -> CleanRun:
-    return CleanRun("t", trial, "register", ("kill",), seed, verdict, "" if verdict is Verdict.PASS else "why", 0.2)
+def run_with(verdict: Verdict, expect: str = "linearizable", *, seed: int = 0, why: str = "why") -> JudgedRun:
+    return JudgedRun(seed, (Judged("promise", False, verdict, why, expect=expect),), "", "", 1, 1.0, 0.25)
 
 
 def card(*results: Any) -> Scorecard:
-    return Scorecard.of(results, 1.23)
+    searches, runs, lost = ([one for one in results if isinstance(one, kind)] for kind in (BugSearch, JudgedRun, dict))
+    rows = [BugRow("t", Bug("b", "is wrong", ()), searches), TrialRow("t", 1, "register", ("kill",), runs)]
+    return Scorecard(rows, lost)
 
 
 def test_a_bug_has_the_median_of_its_hunts_and_the_find_of_the_lowest_seed() -> None:
@@ -42,20 +38,19 @@ def test_the_median_is_over_the_hunts_that_found_it_and_the_miss_is_told() -> No
     result = card(hunt(seeds=2), hunt(seeds=None, virtual_s=600), hunt(seeds=4))
     [row] = result.bugs
     assert (row["hunts"], row["found"], row["median_seeds"], row["virtual_s"]) == (3, 2, 3, 12)
-    assert result.missed == (row,)
     assert "2 of 3 searches for 1 bugs succeeded" in result.summary()
 
 
-def test_runs_are_counted_by_trial_and_sorted_whatever_their_order() -> None:
-    runs = [clean(Verdict.PASS, 1), clean(Verdict.PASS, 0, trial=1), clean(Verdict.INCONCLUSIVE, 0)]
-    forth, back = card(*runs), card(*reversed(runs))
-    assert forth == back
-    assert [(row.trial, row.runs, row.verdicts[Verdict.PASS]) for row in forth.trials] == [(1, 2, 1), (2, 1, 1)]
-    assert forth.trials[0].whys == ("seed 0: why",)
+def test_rows_and_reasons_are_sorted_whatever_the_order_of_the_runs() -> None:
+    runs = [run_with(Verdict.INCONCLUSIVE, seed=2), run_with(Verdict.PASS), run_with(Verdict.FAIL, seed=1)]
+    rows = [TrialRow("t", 2, "set", (), [run_with(Verdict.PASS)]), TrialRow("t", 1, "set", (), runs)]
+    first, second = Scorecard(rows).to_json()["stores"]
+    assert [(row["trial"], row["runs"], row["pass"]) for row in (first, second)] == [(1, 3, 1), (2, 1, 1)]
+    assert first["whys"] == ["seed 1: promise: why", "seed 2: promise: why"]
 
 
-PASSES = [clean(Verdict.PASS, seed) for seed in range(49)]
-UNSURE, BROKEN, BLAMED = clean(Verdict.INCONCLUSIVE), clean(Verdict.ERROR), clean(Verdict.FAIL)
+PASSES = [run_with(Verdict.PASS, seed=seed) for seed in range(49)]
+UNSURE, BROKEN, BLAMED = map(run_with, (Verdict.INCONCLUSIVE, Verdict.ERROR, Verdict.FAIL))
 
 
 @pytest.mark.parametrize(
@@ -65,9 +60,9 @@ UNSURE, BROKEN, BLAMED = clean(Verdict.INCONCLUSIVE), clean(Verdict.ERROR), clea
         ([*PASSES, UNSURE], 0),  # one of fifty
         ([*PASSES, UNSURE, UNSURE], 3),
         ([*PASSES, UNSURE, UNSURE, BROKEN], 4),
-        ([hunt(), *PASSES, Lost("a task", "died")], 4),
+        ([hunt(), *PASSES, LOST], 4),
         ([hunt(), *PASSES, BLAMED], 1),
-        ([BROKEN, Lost("a task", "died"), BLAMED], 1),
+        ([BROKEN, LOST, BLAMED], 1),
         ([hunt(), hunt(seeds=None), *PASSES], 1),
         ([hunt(seeds=None), BROKEN], 1),
         ([], 3),
@@ -79,6 +74,6 @@ def test_the_exit_code_is_that_of_the_worst(results: list[Any], code: int) -> No
 
 
 def test_what_broke_is_in_the_sentence_and_in_the_object() -> None:
-    result = card(hunt(), BROKEN, Lost("a task", "died"))
+    result = card(hunt(), BROKEN, LOST)
     assert result.summary().endswith("; 2 crashed")
-    assert result.to_json()["lost"] == [{"name": "a task", "why": "died", "traceback": ""}]
+    assert result.to_json()["lost"] == [LOST]

@@ -8,10 +8,11 @@ import pytest
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UnknownName, UsageError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.pool import Lost, perform
+from splitbrain.harness.batch.attempts import conduct
+from splitbrain.harness.batch.judged_run import execute
+from splitbrain.harness.batch.runner import Steps
 from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.selftest import selftest
-from splitbrain.harness.selftest.selftest import BugSearch, CleanRun
 from tests.support import selftest_stores
 
 
@@ -23,13 +24,17 @@ def stores(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     plugins._installed.cache_clear()
 
 
+def done[Finding](steps: Steps[Finding]) -> Finding:
+    return conduct(steps, execute)
+
+
 def bug(name: str) -> Bug:
     return next(bug for bug in selftest_stores.honest().bugs if bug.name == name)
 
 
 @pytest.mark.system
 def test_a_hunt_tells_the_seed_the_trial_and_the_anomaly() -> None:
-    hunted = selftest.hunt("honest", bug("loses-writes"), 1000, 3)
+    hunted = done(selftest.hunt("honest", bug("loses-writes"), 1000, 3))
     found = hunted.found
     assert found is not None
     assert (found["seeds"], found["seed"], found["workload"], found["nemeses"]) == (1, 1000, "register", ())
@@ -41,15 +46,15 @@ def test_a_hunt_tells_the_seed_the_trial_and_the_anomaly() -> None:
 @pytest.mark.system
 def test_a_failure_of_another_kind_is_no_find() -> None:
     other = Bug("loses-writes", "forgets writes", ("divergent",))
-    hunted = selftest.hunt("honest", other, 0, 2)
+    hunted = done(selftest.hunt("honest", other, 0, 2))
     assert hunted.found is None
     assert hunted.virtual_s == 4, "both seeds were tried"
 
 
 @pytest.mark.system
 def test_a_bug_that_does_not_show_is_not_found() -> None:
-    hunted = selftest.hunt("honest", bug("does-nothing"), 0, 2)
-    assert (hunted.found, hunted.seeds_max, hunted.problem) == (None, 2, "")
+    hunted = done(selftest.hunt("honest", bug("does-nothing"), 0, 2))
+    assert (hunted.found, hunted.seeds, hunted.problem) == (None, 2, "")
 
 
 @pytest.mark.parametrize(
@@ -62,10 +67,10 @@ def test_a_bug_that_does_not_show_is_not_found() -> None:
     ],
 )
 def test_a_trial_of_an_unspoiled_store_tells_its_verdict_and_why(store: str, verdict: Verdict, why: str) -> None:
-    run = selftest.clean(store, 0, 3)
-    assert (run.target, run.trial, run.workload, run.seed, run.verdict) == (store, 0, "register", 3, verdict)
-    assert why in run.why
-    assert bool(run.why) == (verdict is not Verdict.PASS)
+    run = done(selftest.run_trial(store, selftest.subjects([store])[store].trials[0], 3, selftest.OBJECTS))
+    assert (run.seed, run.result.verdict) == (3, verdict)
+    assert why in selftest.why_of(run)
+    assert bool(selftest.why_of(run)) == (verdict is not Verdict.PASS)
 
 
 def test_hunts_come_first_and_repeated_hunts_have_seeds_of_their_own() -> None:
@@ -84,9 +89,9 @@ def test_hunts_come_first_and_repeated_hunts_have_seeds_of_their_own() -> None:
 
 def test_a_bug_or_a_store_that_nobody_has_is_refused() -> None:
     with pytest.raises(UnknownName, match="no bug is called 'lose-writes': did you mean loses-writes"):
-        selftest.tasks(["honest"], seeds_max=1, clean_seeds=0, repeats=1, only_bugs=["lose-writes"])
+        list(selftest.tasks(["honest"], seeds_max=1, clean_seeds=0, repeats=1, only_bugs=["lose-writes"]))
     with pytest.raises(UsageError, match="etcd has no self-test trials"):
-        selftest.tasks(["etcd"], seeds_max=1, clean_seeds=0, repeats=1)
+        list(selftest.tasks(["etcd"], seeds_max=1, clean_seeds=0, repeats=1))
 
 
 def test_every_installed_store_with_trials_is_a_subject() -> None:
@@ -96,24 +101,12 @@ def test_every_installed_store_with_trials_is_a_subject() -> None:
     assert all(bug.shows_as and bug.story for target in found.values() for bug in target.bugs)
 
 
-@pytest.mark.long
-def test_all_of_it_is_done_in_other_processes() -> None:
-    todo = selftest.tasks(["honest", "misnamed"], seeds_max=2, clean_seeds=1, repeats=1)
-    results = list(perform(todo, 2))
-    hunts = {one.bug: one.found is not None for one in results if isinstance(one, BugSearch)}
-    assert hunts == {"loses-writes": True, "does-nothing": False}
-    assert [one.verdict for one in results if isinstance(one, CleanRun)] == [Verdict.PASS]
-    [lost] = [one for one in results if isinstance(one, Lost)]
-    assert lost.name == "misnamed: trial 1 with seed 0"
-    assert "no workload is called 'no-such-work'" in lost.why
-
-
 def test_bugs_that_need_repeated_messages_are_left_out_where_nodes_speak_tcp() -> None:
     skipped = ["raft applies-repeats", "raft snapshots-without-memory"]
     assert selftest.unreachable(["raft"], selftest.PROGRAMS) == skipped
     assert selftest.unreachable(["raft"], selftest.OBJECTS) == []
     todo = {
-        nodes is selftest.PROGRAMS: selftest.tasks(["raft"], seeds_max=1, clean_seeds=0, repeats=1, nodes=nodes)
+        nodes is selftest.PROGRAMS: selftest.planted_bugs(["raft"], (), nodes)
         for nodes in (selftest.OBJECTS, selftest.PROGRAMS)
     }
     assert len(todo[False]) - len(todo[True]) == len(skipped)
