@@ -256,6 +256,7 @@ def compare(**given: Any) -> int:
     "--gate", is_flag=True, help="Give each store's claims to the default gate, instead of running its trials."
 )
 @options.batch_options()
+@options.ray_option
 @click.option(
     "--report",
     "pages",

@@ -5,7 +5,7 @@ import json
 import math
 import signal
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 import click
 
@@ -23,7 +23,6 @@ from splitbrain.harness.terminal.output import echo
 
 if TYPE_CHECKING:
     from splitbrain.harness.batch.failure_identity import KnownFailure
-    from splitbrain.harness.documents.commands import ExplainDocument, ExplanationDocument
     from splitbrain.harness.documents.run_directory import RunFolder
     from splitbrain.harness.failures.record import Explanation
 
@@ -75,18 +74,13 @@ def command(
 def _show(found: Explanation, folder: RunFolder, failure: KnownFailure, as_json: bool, exit_code: int) -> None:
     """Writes the Markdown report, and prints the explanation."""
     from splitbrain.harness.basics import plugins
+    from splitbrain.harness.failures.record import ExplainDocument
     from splitbrain.harness.failures.terminal import show_explanation
 
     finding = plugins.load("reports", "markdown")(folder.path, wanted=failure.matches)
     if as_json:
-        explanation = cast("ExplanationDocument", found.model_dump())
-        document: ExplainDocument = {
-            **explanation,
-            "report": str(folder.report),
-            "finding": str(finding),
-            "exit_code": exit_code,
-        }
-        echo(json.dumps(document))
+        document = ExplainDocument(**dict(found), report=str(folder.report), finding=str(finding), exit_code=exit_code)
+        echo(json.dumps(document.model_dump()))
     else:
         show_explanation(found, folder, failure)
 

@@ -36,7 +36,7 @@ def run_selftest(
     budget: str | None,
     cpu_budget: str | None,
     gate: bool,
-    ray: str | None = None,
+    ray: str | None,
 ) -> int:
     """Executes the searches and the runs of correct stores, and returns the exit code."""
     if programs:
