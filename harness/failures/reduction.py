@@ -511,7 +511,7 @@ class StoredReduction(Reduction):
         if self.is_reduced:
             stored.smallest = self.smallest.to_json()
         if self.rate and self.rate.failed:
-            stored.rate = self.rate.to_json()
+            stored.rate = self.rate
         record.write(self.folder, stored)
         if self.smallest is not self._stored_smallest:
             self._stored_smallest = self.smallest
