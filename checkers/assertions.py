@@ -12,7 +12,7 @@ from splitbrain.checkers.common.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.common.findings import at
 from splitbrain.harness.basics.options import FLAG, Kind, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.history import events
 from splitbrain.harness.history.events import ASSERTION, ASSERTIONS, SDK, is_false_assertion, markers
 from splitbrain.harness.history.operation import Operation
@@ -26,7 +26,7 @@ DETAILS_CHARS_SHOWN = 300
 _MESSAGE = Kind("the message of an assertion", lambda value: isinstance(value, str))
 
 
-class Assertions:
+class Assertions(Checker):
     """Assertions in the system's own code: no invariant is false, and no code that is marked unreachable runs.
 
     Args:

@@ -17,16 +17,15 @@ from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request, requests
 from splitbrain.checkers.losses.elements import Elements, collection
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Loss, Result
 from splitbrain.harness.history.operation import Type
-from splitbrain.harness.impact.losses import Loss
 from splitbrain.harness.verdicts.failovers import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class Cart:
+class Cart(Checker):
     """Shopping carts: at the end, a cart contains exactly the items that were added and not removed.
 
     An item is `lost` if it was acknowledged and never removed, but is missing from a final read. It `came-back` if a

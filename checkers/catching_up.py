@@ -29,14 +29,14 @@ from splitbrain.checkers.liveness.interference import next_active_ns
 from splitbrain.harness.basics.options import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.history.faults import FaultSpan, Status, fault_spans, load_end_ns
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class CatchingUp:
+class CatchingUp(Checker):
     """Catching up: how long reads stay out of date after a fault is healed.
 
     Args:

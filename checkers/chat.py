@@ -21,7 +21,7 @@ from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request
 from splitbrain.checkers.feed import Entry, Feed, NothingLost
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -32,6 +32,7 @@ class NoLostMessage(NothingLost):
 
     name: ClassVar[str] = "no_lost_message"
     noun: ClassVar[str] = "message"
+    provisional_anomalies = ("lost-message",)
     add: ClassVar[str] = "send"
     figures: ClassVar[Mapping[str, str]] = {
         "acknowledged messages lost": "lost_message",
@@ -40,7 +41,7 @@ class NoLostMessage(NothingLost):
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_message",)}
 
 
-class CausalOrder:
+class CausalOrder(Checker):
     """Chats: if a user saw message A and then sent message B, any read that contains B must list A first."""
 
     figures: ClassVar[Mapping[str, str]] = {

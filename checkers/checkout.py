@@ -23,8 +23,7 @@ from splitbrain.checkers.losses.lag import JudgesEveryNode
 from splitbrain.checkers.refusals import of_item, with_refusals
 from splitbrain.checkers.vanished import vanished
 from splitbrain.harness.basics.options import COUNT, Takes, declared
-from splitbrain.harness.contracts.checker import Budget, Result
-from splitbrain.harness.impact.losses import Loss
+from splitbrain.harness.contracts.checker import Budget, Checker, Loss, Result
 from splitbrain.harness.verdicts.failovers import without_former_members
 
 if TYPE_CHECKING:
@@ -41,7 +40,7 @@ _ORDERS = Dialect(
 )
 
 
-class NoOversell:
+class NoOversell(Checker):
     """Shop checkout: the sales of an item never exceed its stock.
 
     Args:

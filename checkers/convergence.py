@@ -31,7 +31,7 @@ from splitbrain.checkers.losses.copies import with_copies
 from splitbrain.harness.basics.options import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.target import is_by_reads, recorded_comparison
 from splitbrain.harness.history.faults import fault_spans, phase_marks
 from splitbrain.harness.history.operation import Operation, Type
@@ -49,7 +49,7 @@ VALUE_CHARS_MAX = 60
 """Maximum length of a value in a message."""
 
 
-class Convergence:
+class Convergence(Checker):
     """Convergence: after all faults are healed, all nodes return the same values.
 
     Args:

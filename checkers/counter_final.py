@@ -20,8 +20,7 @@ from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request, Requests, requests
 from splitbrain.checkers.losses import counters
 from splitbrain.harness.basics.options import FLAG, WHOLE, Takes, declared
-from splitbrain.harness.contracts.checker import Budget, Result
-from splitbrain.harness.impact.losses import Loss
+from splitbrain.harness.contracts.checker import Budget, Checker, Loss, Result
 from splitbrain.harness.verdicts.failovers import without_former_members
 
 if TYPE_CHECKING:
@@ -34,7 +33,7 @@ If the range is wider, a read only has to lie within the range.
 """
 
 
-class CounterFinal:
+class CounterFinal(Checker):
     """A counter that is read at the end: every acknowledged addition counts exactly once.
 
     Args:

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings
 from splitbrain.checkers.common.requests import requests
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class Echo:
+class Echo(Checker):
     """Echo: every response equals its request."""
 
     def check(self, history: History, *, budget: Budget) -> Result:

@@ -15,7 +15,7 @@ from splitbrain.checkers.failures.excuses import has_spared
 from splitbrain.checkers.failures.failed_commands import FailedCommands
 from splitbrain.checkers.failures.failures import failures, never_started, stopping_fault
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.history.events import COMMANDS, EXIT_CODES, command_executions, command_requests, markers
 from splitbrain.harness.history.faults import FaultSpan, fault_spans
 from splitbrain.harness.history.operation import Operation, Type
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 OK, FAILED, INDETERMINATE, NOT_STARTED = "ok", "failed", "indeterminate", "not_started"
 
 
-class ExitCodes:
+class ExitCodes(Checker):
     """Exit codes: every test command of the target exits with 0, unless a fault killed it."""
 
     def check(self, history: History, *, budget: Budget) -> Result:

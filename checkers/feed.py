@@ -13,7 +13,6 @@ appears twice in one read. An *unwanted* entry appears in a read, although its `
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.checkers.common.collection import count
@@ -22,8 +21,7 @@ from splitbrain.checkers.common.requests import Request, requests
 from splitbrain.checkers.losses.elements import Elements, collection
 from splitbrain.checkers.losses.lag import JudgesEveryNode
 from splitbrain.checkers.vanished import vanished
-from splitbrain.harness.contracts.checker import Budget, Result
-from splitbrain.harness.impact.losses import Loss
+from splitbrain.harness.contracts.checker import Budget, Loss, Result
 from splitbrain.harness.verdicts.failovers import without_former_members
 
 if TYPE_CHECKING:
@@ -68,12 +66,6 @@ class NothingLost(JudgesEveryNode):
     name: ClassVar[str]
     noun: ClassVar[str]
     add: ClassVar[str]
-    figures: ClassVar[Mapping[str, str]]
-    measures: ClassVar[Mapping[str, Sequence[str]]]
-
-    @property
-    def provisional_anomalies(self) -> Sequence[str]:
-        return (f"lost-{self.noun}",)
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the feeds. `stats` has `entries`, `acknowledged`, `final_reads` and a count per anomaly kind.

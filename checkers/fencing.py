@@ -21,7 +21,7 @@ from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request, requests
 from splitbrain.checkers.refusals import of_fenced_lock, with_refusals
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -36,7 +36,7 @@ class Shown(NamedTuple):
     request: Request
 
 
-class Fencing:
+class Fencing(Checker):
     """Fencing tokens: a lock's tokens strictly increase, and its resource rejects writes with an outdated token.
 
     `went-back` means that an acquire returned a token no higher than an earlier acquire did. `repeated` means that two

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request, requests
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.history.faults import load_end_ns
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ class _Collection:
     removed: dict[Any, Request] = field(default_factory=dict)
 
 
-class FreshReads:
+class FreshReads(Checker):
     """Fresh reads: every read of a collection reflects the changes that were acknowledged before the read began.
 
     An item is `missing` if a read lacks it, although no removal had begun. It is `removed` if a read still has it.

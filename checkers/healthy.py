@@ -13,7 +13,7 @@ from splitbrain.checkers.failures.failures import excusing_fault
 from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.harness.basics.options import FLAG, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.history.events import HEALTH, HEALTHY, markers
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.operation import Operation
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class Healthy:
+class Healthy(Checker):
     """Healthy: after the faults are healed, every service passes its health check again, or else keeps running.
 
     Args:

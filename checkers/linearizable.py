@@ -16,7 +16,7 @@ from splitbrain.checkers.common.core_results import key_result, proven, refusal
 from splitbrain.checkers.common.prefixes import PrefixStream
 from splitbrain.checkers.data_types import PERMITS, REFUSED_CAS, TYPES, Start, start_of
 from splitbrain.checkers.model import ILLEGAL, UNKNOWN, Model
-from splitbrain.checkers.online import RegisterStream
+from splitbrain.checkers.online import RegisterChecker, RegisterStream
 from splitbrain.checkers.refusals import WRONG_REFUSAL
 from splitbrain.harness import native
 from splitbrain.harness.basics.errors import UsageError
@@ -51,7 +51,7 @@ refusals gets a number of steps in proportion to the length of the history.
 """
 
 
-class Linearizable:
+class Linearizable(RegisterChecker):
     """Linearizability: every operation takes effect at one moment between its call and its return.
 
     The options other than `model` depend on the data type. A refused compare-and-set that reports the current value

@@ -16,7 +16,7 @@ from splitbrain.checkers.levels import UNSEEN, deciding
 from splitbrain.checkers.transactions import LEVEL, answer, final, level_of
 from splitbrain.harness import native
 from splitbrain.harness.basics.options import Kind, Takes, declared
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -30,7 +30,7 @@ _LISTS = Kind(
 )
 
 
-class ListAppend:
+class ListAppend(Checker):
     """Isolation of list-append transactions: the history satisfies the given isolation level.
 
     An operation's value is a list of `["append", key, element]` and `["r", key, list or null]`. No element may be

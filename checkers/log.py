@@ -37,10 +37,9 @@ from splitbrain.checkers.losses.lag import JudgesEveryNode
 from splitbrain.harness import native
 from splitbrain.harness.basics.options import FLAG, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Loss, Result
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.operation import Type
-from splitbrain.harness.impact.losses import Loss
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History

@@ -19,7 +19,7 @@ from splitbrain.harness import native
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import Kind, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -37,7 +37,7 @@ _PATTERNS = Kind("a regular expression, or a list of them", _are_patterns)
 _FOLDER = Kind("a folder", lambda value: isinstance(value, str | Path) and value != "")
 
 
-class LogFiles:
+class LogFiles(Checker):
     """Node logs: no line matches the given patterns, such as a panic or a failed assertion.
 
     Args:

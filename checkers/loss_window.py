@@ -16,13 +16,11 @@ from typing import Annotated, Self
 from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.liveness.excused_writes import AcknowledgedWrites
 from splitbrain.checkers.liveness.interference import is_mild
-from splitbrain.checkers.losses.lag import JudgesEveryNode
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.options import DURATION, Takes, declared, one_of
 from splitbrain.harness.basics.units import duration_s, format_duration
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Budget, Checker, Result
-from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.protocol import EXCUSES_WRITES
 from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW
 from splitbrain.harness.history.faults import Status, fault_spans
@@ -34,7 +32,7 @@ _UNTRACEABLE = ("counter-final", "total-queue")
 """The checkers of workloads whose reads do not show whether a given write is present."""
 
 
-class LossWindow:
+class LossWindow(Checker):
     """A loss window: a fault loses at most the writes of the last few seconds.
 
     Args:
@@ -57,13 +55,12 @@ class LossWindow:
         self._is_traceable = of not in _UNTRACEABLE
         self._are_registers = of == "lost_writes"
         options = {"redelivery": True} if of == "total-queue" else {}  # a fault may also undo a dequeue
-        self._checker: Checker = plugins.load("checkers", of)(**options)
-        self.provisional_anomalies = OfChecker(self._checker).provisional_anomalies
+        self._checker = plugins.adapted(plugins.load("checkers", of)(**options), Checker)
+        self.provisional_anomalies = self._checker.provisional_anomalies
 
     def _excusing_lag(self) -> Self:
         lenient = copy(self)
-        if isinstance(self._checker, JudgesEveryNode):
-            lenient._checker = self._checker._excusing_lag()
+        lenient._checker = self._checker._excusing_lag()
         return lenient
 
     def check(self, history: History, *, budget: Budget) -> Result:

@@ -23,8 +23,8 @@ from splitbrain.checkers.losses.vanished import VanishedElements
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import ANY, COUNT, Takes, declared, is_whole, one_of
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
-from splitbrain.harness.impact.losses import LOST_WRITES, Loss, of_survivors
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Loss, Result
+from splitbrain.harness.impact.losses import LOST_WRITES, of_survivors
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.workload import Workload

@@ -32,7 +32,7 @@ from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import Takes, declared, list_of
 from splitbrain.harness.basics.text import no_such
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.target import RERUN
 from splitbrain.harness.history.events import CRASH, FAILED_RESTART, NO_CRASH
 from splitbrain.harness.history.faults import Effect, FaultSpan, Status, fault_spans, phase_marks
@@ -69,7 +69,7 @@ FAMILIES = replace(list_of("fault families", _is_family), words=lambda: plugins.
 _PATTERNS = list_of("regular expressions", _is_pattern)
 
 
-class NoCrash:
+class NoCrash(Checker):
     """No crash: no node exits by itself, and every node restarts from its own files after a fault.
 
     Args:

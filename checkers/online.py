@@ -8,41 +8,34 @@ checking therefore report the same anomalies.
 
 import time
 from collections.abc import Callable
-from typing import Literal, Protocol
+from typing import Literal
 
 from splitbrain.checkers.common.core_results import linearizable, refusal
 from splitbrain.checkers.common.prefixes import PrefixStream
 from splitbrain.harness import native
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.history.history import History
 
 
-class _RegisterChecker(Protocol):
+class RegisterChecker(Checker):
     """The checker that a `RegisterStream` uses for whole histories.
 
     This checker supplies the stream's options, and confirms each violation that the stream finds.
     """
 
-    @property
-    def model(self) -> object: ...
-
-    @property
-    def initial(self) -> str: ...
-
-    @property
-    def failed_cas(self) -> Literal["drop", "assert"]: ...
-
-    def check(self, history: History, *, budget: Budget) -> Result: ...
+    model: object
+    initial: str
+    failed_cas: Literal["drop", "assert"]
 
 
 class RegisterStream:
-    """An incremental checker for registers, implementing `harness.observers.live_checks.Stream`.
+    """An incremental checker for registers, implementing `harness.contracts.checker.Stream`.
 
     If the same value is written to a key twice, that key is checked only at the end of the run. Refusals that
     report no value cannot be placed event by event, so they are checked on growing prefixes of the history.
     """
 
-    def __init__(self, checker: _RegisterChecker, so_far: Callable[[], History]) -> None:
+    def __init__(self, checker: RegisterChecker, so_far: Callable[[], History]) -> None:
         self._checker = checker
         self._so_far = so_far
         self._core = native.RegisterStream(

@@ -17,6 +17,7 @@ class ExactlyOnce(NothingLost):
 
     name: ClassVar[str] = "exactly_once"
     noun: ClassVar[str] = "order"
+    provisional_anomalies = ("lost-order",)
     add: ClassVar[str] = "order"
     figures: ClassVar[Mapping[str, str]] = {
         "acknowledged orders lost": "lost_order",

@@ -12,7 +12,7 @@ from splitbrain.checkers.common.collection import ANOMALIES_MAX, count
 from splitbrain.harness.basics.options import Kind, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.clusters.maelstrom import FOLDER, SUMMARY
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_files import NetworkSummary, ProtocolProblem
 from splitbrain.harness.history.answers import client_answers
@@ -30,7 +30,7 @@ MALFORMED = "malformed answer"
 _FOLDER = Kind("a folder", lambda value: isinstance(value, str | Path) and value != "")
 
 
-class Protocol:
+class Protocol(Checker):
     """The Maelstrom protocol: nodes write only valid messages, and no node exits unexpectedly.
 
     The checker also reports the number of messages between nodes per client operation.

@@ -31,7 +31,7 @@ from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request, requests
 from splitbrain.harness.basics.options import FLAG, Takes, declared, is_whole, one_of
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -271,7 +271,7 @@ _PROMISES: Mapping[Level, str] = {
 }
 
 
-class ReplicaReads:
+class ReplicaReads(Checker):
     """Replica reads: a replica may lag, but shows a state that the commits produced, and does not go back in time.
 
     Args:

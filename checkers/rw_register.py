@@ -20,14 +20,14 @@ from splitbrain.checkers.transactions import LEVEL, answer, final, level_of
 from splitbrain.harness import native
 from splitbrain.harness.basics.options import ANY, FLAG, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.verdicts import judge
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class RwRegister:
+class RwRegister(Checker):
     """Isolation of read-write register transactions: the history satisfies the given isolation level.
 
     An operation's value is a list of `["w", key, value]` and `["r", key, value or null]`. The values written to a key

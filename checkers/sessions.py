@@ -21,7 +21,7 @@ from splitbrain.checkers.common.values import json_text
 from splitbrain.harness import native
 from splitbrain.harness.basics.options import ANY, Takes
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -52,7 +52,7 @@ UNCONFIRMED = (
 )
 
 
-class Sessions:
+class Sessions(Checker):
     """A checker for a session guarantee or a related consistency model.
 
     Args:

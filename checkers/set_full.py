@@ -31,9 +31,8 @@ from splitbrain.checkers.losses.vanished import VanishedElements
 from splitbrain.harness import native
 from splitbrain.harness.basics.options import FLAG, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Loss, Result
 from splitbrain.harness.history.faults import Status, fault_spans
-from splitbrain.harness.impact.losses import Loss
 from splitbrain.harness.verdicts.failovers import without_former_members
 
 if TYPE_CHECKING:

@@ -30,10 +30,10 @@ from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.losses.lag import JudgesEveryNode
 from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Loss, Result
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.operation import Operation, Type
-from splitbrain.harness.impact.losses import Loss, reported_loss
+from splitbrain.harness.impact.losses import reported_loss
 from splitbrain.harness.verdicts.failovers import without_former_members
 
 if TYPE_CHECKING:

@@ -28,14 +28,14 @@ from splitbrain.checkers.common.findings import at
 from splitbrain.checkers.common.requests import NEVER_NS, Request, requests
 from splitbrain.harness.basics.options import SHARE_OR_PERCENTAGE, Share, Takes, declared, fraction
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.history.faults import phase_marks
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class StaleReads:
+class StaleReads(Checker):
     """Stale reads: at most a given fraction of reads returns an overwritten value.
 
     Args:

@@ -18,7 +18,7 @@ from splitbrain.harness import native
 from splitbrain.harness.basics.options import ANY, DURATION, Kind, Takes, declared, is_whole
 from splitbrain.harness.basics.units import duration_s, format_duration
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.operation import Type
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 _VERSIONS = Kind("a positive integer", lambda value: is_whole(value) and value > 0)
 
 
-class Staleness:
+class Staleness(Checker):
     """Staleness: reads are out of date by at most a given time.
 
     Without options, the checker only measures staleness.

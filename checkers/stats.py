@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.checkers.common.requests import NEVER_NS
 from splitbrain.checkers.latency_counts import quantiles_ms
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.history.answers import Answers, client_answers, is_refused_cas
 from splitbrain.harness.history.faults import Status, fault_spans, load_end_ns
 from splitbrain.harness.history.operation import Type
@@ -29,7 +29,7 @@ KINDS_MAX = 1000
 ERROR_CHARS_MAX = 120
 
 
-class Stats:
+class Stats(Checker):
     """Statistics: operation counts, latencies and errors. Every operation type must succeed at least once."""
 
     def check(self, history: History, *, budget: Budget) -> Result:

@@ -15,7 +15,7 @@ from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings, at
 from splitbrain.checkers.common.requests import Request
 from splitbrain.checkers.feed import Entry, Feed, NothingLost
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -26,6 +26,7 @@ class NoLostPost(NothingLost):
 
     name: ClassVar[str] = "no_lost_post"
     noun: ClassVar[str] = "post"
+    provisional_anomalies = ("lost-post",)
     add: ClassVar[str] = "post"
     figures: ClassVar[Mapping[str, str]] = {
         "acknowledged posts lost": "lost_post",
@@ -34,7 +35,7 @@ class NoLostPost(NothingLost):
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_post",)}
 
 
-class OwnPostsSeen:
+class OwnPostsSeen(Checker):
     """Timelines: once a post is acknowledged, its author sees the post on the timeline (read your writes)."""
 
     figures: ClassVar[Mapping[str, str]] = {"own posts not seen": "own_post_missing"}
@@ -70,7 +71,7 @@ class OwnPostsSeen:
         return findings.result("own_posts_seen", stats, passed=passed, unproven=unproven)
 
 
-class PostsInOrder:
+class PostsInOrder(Checker):
     """Timelines: if post A was acknowledged before post B was made, A is listed before B."""
 
     figures: ClassVar[Mapping[str, str]] = {"posts shown in the wrong order": "wrong_order"}

@@ -19,10 +19,9 @@ from splitbrain.checkers.losses import consumed
 from splitbrain.checkers.losses.lag import JudgesEveryNode
 from splitbrain.harness import native
 from splitbrain.harness.basics.options import FLAG, Takes, declared
-from splitbrain.harness.contracts.checker import Budget
+from splitbrain.harness.contracts.checker import Budget, Loss
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.operation import UNACKNOWLEDGED, Operation, Type, rows_with_error
-from splitbrain.harness.impact.losses import Loss
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History

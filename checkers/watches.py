@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import Findings
 from splitbrain.checkers.common.requests import Request, requests
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -48,7 +48,7 @@ class Watching:
     changes: list[Change] = field(default_factory=list)
 
 
-class Watches:
+class Watches(Checker):
     """Watches: each watch reports every change since its start exactly once and in order, and all watches agree.
 
     - `went-back`: a change is reported after one with a higher revision.

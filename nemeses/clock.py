@@ -69,7 +69,7 @@ class Clock(Targeted):
             default. Needs the `sim` cluster, and an expectation, because no claim of a target covers it.
     """
 
-    family: ClassVar[str] = "clock"
+    family = "clock"
     description = FaultDescription({Effect.SKEWS}, "Change the clock of {nodes}", "reset it", like=["clock"])
     usual_targets: ClassVar[Sequence[str]] = TARGETS
     needs: frozenset[str] = frozenset({"clock"})

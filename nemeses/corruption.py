@@ -46,7 +46,7 @@ class Corruption(Targeted):
         age: age of the contents that a rollback restores, such as `1s`; from 1 ms to an hour.
     """
 
-    family: ClassVar[str] = "corruption"
+    family = "corruption"
     description = FaultDescription(
         {Effect.RESTARTS, Effect.DAMAGES},
         "Corrupt the files of {nodes}",
@@ -55,7 +55,7 @@ class Corruption(Targeted):
         claimed_by_default=False,
     )
     usual_targets: ClassVar[Sequence[str]] = ("minority",)
-    needs: ClassVar[frozenset[str]] = frozenset({"corrupt", "kill"})
+    needs = frozenset({"corrupt", "kill"})
 
     def __init__(
         self,

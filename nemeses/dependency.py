@@ -49,7 +49,7 @@ class Dependency(OnDependencies):
             for `slice`, `truncate`, `limit`, `slow-close`, `abort` and `discard`. The others have no direction.
     """
 
-    family: ClassVar[str] = "dependency"
+    family = "dependency"
     allows_clients: ClassVar[bool] = True
     description = FaultDescription(
         {Effect.DEGRADES},

@@ -8,7 +8,7 @@ import errno
 import random as _random
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import UsageError
@@ -40,7 +40,7 @@ class Disk(Targeted):
         error: errno name of the error with which a sync fails, such as `EIO` or `ENOSPC`.
     """
 
-    family: ClassVar[str] = "disk"
+    family = "disk"
     description = FaultDescription({Effect.IMPAIRS}, "Impair the disk of {nodes}", "repair it", like=["disk"])
 
     def __init__(

@@ -9,7 +9,7 @@ from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.text import did_you_mean, name_list
 from splitbrain.harness.contracts.abilities import CLIENTS, Dependency
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.nemesis import AlwaysSkipped
+from splitbrain.harness.contracts.nemesis import AlwaysSkipped, Nemesis
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.history.faults import Evidence, Injection, Status
 
@@ -17,7 +17,7 @@ LINKS = "links"
 """The parameter of a fault that lists its dependencies. A nemesis chooses them just before the injection."""
 
 
-class OnDependencies:
+class OnDependencies(Nemesis):
     """A nemesis whose faults affect the connections from some nodes to others.
 
     Args:
@@ -27,7 +27,6 @@ class OnDependencies:
         callees: the roles or nodes that accept the connections; by default, any node.
     """
 
-    family: ClassVar[str]
     allows_clients: ClassVar[bool] = False
     """Whether `callers` may name the workload's clients."""
 
@@ -53,7 +52,6 @@ class OnDependencies:
                 )
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """See `harness.contracts.nemesis.CutsLinks`."""
         self._others = others
 
     def check_nodes(self, nodes: Sequence[str]) -> None:

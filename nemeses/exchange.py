@@ -90,7 +90,7 @@ class Exchange(_OnExchanges):
             when the fault is healed.
     """
 
-    family: ClassVar[str] = "exchange"
+    family = "exchange"
     description = FaultDescription(
         {Effect.DEGRADES}, "Lose or delay one message", "", like=["partition", "packet"], on_request=True
     )
@@ -159,7 +159,7 @@ class ExchangeKill(_OnExchanges):
         sides: the node to kill, `caller` or `callee`; by default, each fault picks one.
     """
 
-    family: ClassVar[str] = "exchange-kill"
+    family = "exchange-kill"
     description = FaultDescription(
         {Effect.RESTARTS}, f"Kill {{nodes}} just after {_MESSAGES['reply']}", "restart", like=["kill"], on_request=True
     )

@@ -11,7 +11,7 @@ from splitbrain.harness.basics.procfs import signal_name
 from splitbrain.harness.contracts.abilities import as_running
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, Signals, whole
 from splitbrain.harness.contracts.system import Command, SystemNode, system_of
-from splitbrain.harness.contracts.target import ReportsReadiness, Target
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.nemeses import down
 
@@ -94,5 +94,4 @@ async def ready(cluster: Cluster, target: Target, node: SystemNode) -> None:
                 if (await entire.execute(node.name, command)).status == 0:
                     break
             await asyncio.sleep(max(min(node.health.interval_s, 1.0), _RETRY_S))
-    if isinstance(target, ReportsReadiness):
-        await target.node_ready(entire, node.name)
+    await target.node_ready(entire, node.name)

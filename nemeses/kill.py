@@ -5,7 +5,6 @@ healed (`nemeses.down`). A kill skips a node that is already down, and healing t
 """
 
 from collections.abc import Mapping
-from typing import ClassVar
 
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection
@@ -17,7 +16,7 @@ from splitbrain.nemeses.victims import resolve
 class Kill(Stopping):
     """Crashes: the service on some nodes is killed, and restarted when the fault is healed."""
 
-    family: ClassVar[str] = "kill"
+    family = "kill"
     description = FaultDescription(
         {Effect.RESTARTS}, "Kill {nodes}", "restart", like=["kill"], variations={"targets": VICTIMS}
     )

@@ -40,7 +40,7 @@ class Limit(Targeted):
         cpus: CPU limits to choose from, one or more numbers of CPUs from 0.01 to 1024; 0.1 is a tenth of a CPU.
     """
 
-    family: ClassVar[str] = "limits"
+    family = "limits"
     description = FaultDescription(
         {Effect.IMPAIRS}, "Limit the resources of {nodes}", "lift the limit", like=["limits"]
     )
@@ -112,9 +112,6 @@ class Limit(Targeted):
             for node, started in (await down.start_unheld(cluster, killed)).items():
                 evidence[node] = _with_start(evidence[node], started)
         return evidence
-
-    async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing, because the cluster removes any remaining limits when it shuts down."""
 
 
 _AMOUNT = {"memory": "memory_bytes", "cpu": "cpus"}

@@ -22,7 +22,6 @@ from splitbrain.harness.basics.errors import HarnessError, NodeError, Unsupporte
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import FaultImpact, Source, unless_scheduled
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Membership, Target
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.nemeses import down
@@ -52,7 +51,7 @@ class Members(Targeted):
             100 s.
     """
 
-    family: ClassVar[str] = "membership"
+    family = "membership"
     description = FaultDescription(
         {Effect.REMOVES}, "Remove {nodes} from the cluster", "add it again", like=["membership"], nodes_min=LEAST + 1
     )
@@ -67,7 +66,7 @@ class Members(Targeted):
 
     def meet(self, target: Target) -> None:
         """Binds the nemesis to a target. Raises `Unsupported` if the target's membership is fixed."""
-        self._membership = OfTarget(target).membership or None
+        self._membership = target.membership or None
         if self._membership is None:
             raise Unsupported(f"{target.name} does not support membership changes: its members are fixed")
         self.needs = getattr(self._membership, "needs", self.needs)

@@ -7,14 +7,13 @@ end, and healing does nothing. A command that fails does not count as applied, u
 import asyncio
 import random as _random
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.nemesis import LED, PRIMARIES, FaultImpact
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import system_of
 from splitbrain.harness.contracts.target import OperatorCommand, Target
 from splitbrain.harness.faults.schedules import RunningCommand, board_of
@@ -40,11 +39,11 @@ class Operator(Targeted):
         patience: the time after which a command is abandoned, up to 100 s. A crash of its node ends the wait too.
     """
 
-    family: ClassVar[str] = "operator"
+    family = "operator"
     description = FaultDescription(
         {Effect.OPERATES}, "Run the operator command {command} on {nodes}", "", like=["kill"], on_request=True
     )
-    needs: ClassVar[frozenset[str]] = frozenset()
+    needs = frozenset()
 
     def __init__(
         self, *, interval: float | str = 10, commands: Any = None, targets: Any = None, patience: float | str = 30
@@ -57,7 +56,7 @@ class Operator(Targeted):
 
     def meet(self, target: Target) -> None:
         """Raises `Unsupported` if the target has no operator commands, and `UsageError` for an unknown command."""
-        if not (known := OfTarget(target).operator_commands):
+        if not (known := target.operator_commands):
             raise Unsupported(f"{target.name} has no operator commands: a target file lists them under `operator`")
         names = known if self._asked is None else options.choices(self.family, "commands", self._asked, known)
         self._target, self._commands = target, {name: known[name] for name in names}
@@ -98,9 +97,6 @@ class Operator(Targeted):
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         return {}
-
-    async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing, because commands are not undone."""
 
     async def _run(self, cluster: Cluster, command: OperatorCommand, running: RunningCommand) -> Evidence:
         began_ns, problem = cluster.now(), ""

@@ -43,7 +43,7 @@ class Packet(Targeted):
             `rate`.
     """
 
-    family: ClassVar[str] = "packet"
+    family = "packet"
     description = FaultDescription(
         {Effect.DEGRADES}, "Disturb the packets that {nodes} sends", "stop", like=["packet"], nodes_min=2
     )
@@ -127,9 +127,6 @@ class Packet(Targeted):
         if self._reaches_clients:
             return await heal_with_clients(_network(cluster), fault.id)
         return await _network(cluster).mend(fault.id)
-
-    async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing, because the cluster removes any remaining packet faults when it shuts down."""
 
 
 def _network(cluster: Cluster) -> Network:

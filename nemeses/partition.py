@@ -3,7 +3,7 @@
 import random as _random
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import UsageError
@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.nemesis import (
     OPERATED,
     PRIMARIES,
     FaultImpact,
+    Nemesis,
     Source,
     unless_scheduled,
 )
@@ -42,7 +43,7 @@ _FOR_CLIENTS = {"drop": "cut", "reject": "refuse"}
 """The kind of `Disruption` with which each manner cuts off the clients."""
 
 
-class Partition:
+class Partition(Nemesis):
     """Partitions: some nodes stop receiving messages from others.
 
     If both `grudges` and `targets` are given, each fault picks one entry from the two lists combined.
@@ -64,7 +65,7 @@ class Partition:
             node still gets their requests.
     """
 
-    family: ClassVar[str] = "partition"
+    family = "partition"
     description = FaultDescription(
         {Effect.CUTS},
         "Partition the network ({nodes})",
@@ -181,9 +182,6 @@ class Partition:
         if self._cuts_clients:
             return await heal_with_clients(_network(cluster), fault.id)
         return await _network(cluster).mend(fault.id)
-
-    async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing, because the cluster removes any remaining partitions when it shuts down."""
 
 
 def _network(cluster: Cluster) -> Network:

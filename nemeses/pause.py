@@ -7,7 +7,7 @@ pause reports that there was nothing to do.
 """
 
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
@@ -19,7 +19,7 @@ from splitbrain.nemeses.victims import resolve
 class Pause(Stopping):
     """Pauses: the service on some nodes is suspended and later resumed, as in a long garbage collection."""
 
-    family: ClassVar[str] = "pause"
+    family = "pause"
     description = FaultDescription(
         {Effect.PAUSES},
         "Pause {nodes}",

@@ -6,7 +6,7 @@ rely on copies in other nodes' memory.
 """
 
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.contracts.abilities import SimulatedDisks
@@ -30,7 +30,7 @@ class Power(Stopping):
             real programs in the simulator.
     """
 
-    family: ClassVar[str] = "power"
+    family = "power"
     description = FaultDescription(
         {Effect.RESTARTS}, "Cut the power of {nodes}", "restart", like=["power"], variations={"targets": VICTIMS}
     )

@@ -6,7 +6,7 @@ stale state or stop draining requests while they shut down.
 
 import signal as _signal
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import UsageError
@@ -32,7 +32,7 @@ class Restart(Stopping):
         patience: the longest time that a rolling restart waits for a node to be ready, up to 60 s.
     """
 
-    family: ClassVar[str] = "restart"
+    family = "restart"
     description = FaultDescription(
         {Effect.RESTARTS},
         "Stop {nodes} with {signal}",

@@ -3,16 +3,16 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.nemesis import FaultImpact, Source, unless_scheduled
+from splitbrain.harness.contracts.nemesis import FaultImpact, Nemesis, Source, unless_scheduled
 from splitbrain.harness.contracts.workload import demand_on
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 
 
-class Surge:
+class Surge(Nemesis):
     """A surge of requests: the clients send several times as many as usual.
 
     It needs `arrivals: fixed`, which is then the default.
@@ -22,7 +22,7 @@ class Surge:
         factor: the number by which the workload's rate is multiplied, from 1.1 to 100.
     """
 
-    family: ClassVar[str] = "surge"
+    family = "surge"
     needs: frozenset[str] = frozenset()
     description = FaultDescription(
         {Effect.SURGES}, "Multiply the load by {factor}", "lower it again", counter="requests", on_request=True
@@ -42,9 +42,6 @@ class Surge:
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         return FaultImpact()
 
-    async def setup(self, cluster: Cluster) -> None:
-        """Does nothing."""
-
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         demand, resolved = demand_on(cluster), {"factor": fault.draw["factor"]}
         if not demand.nodes:
@@ -60,6 +57,3 @@ class Surge:
             return {}
         sent = demand.sent - self._sent_before.pop(fault.id)
         return {node: Evidence(Status.APPLIED, {"requests": sent[node]}) for node in demand.nodes}
-
-    async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing, because a surge leaves nothing on the nodes."""

@@ -26,7 +26,6 @@ from splitbrain.harness.contracts.aimed_faults import (
 )
 from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.nemesis import FaultImpact, Source, unless_chosen
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.nemeses import down, graceful, grudges
@@ -98,7 +97,7 @@ class _OnRequests(OnDependencies):
             self.max_delay_s = options.duration(self.family, "max_delay", max_delay, min_s=0.001, max_s=86_400)
 
     def meet(self, target: Target) -> None:
-        self.max_delay_s = self.max_delay_s or OfTarget(target).max_delay_s
+        self.max_delay_s = self.max_delay_s or target.max_delay_s
 
     def unused_options(self, source: Source) -> Mapping[str, str]:
         if source == "test":
@@ -189,7 +188,7 @@ class Sweep(_OnRequests):
             the first such request, hits it, and goes on as with `rare`.
     """
 
-    family: ClassVar[str] = "sweep"
+    family = "sweep"
     description = FaultDescription(
         {Effect.DEGRADES}, "Lose or hold one message", "", like=["partition", "packet"], on_request=True
     )
@@ -277,7 +276,7 @@ class SweepPause(_OnNodes):
         max_delay: the longest stall or pause; by default, the target's `max_delay`, or 2 minutes.
     """
 
-    family: ClassVar[str] = "sweep-pause"
+    family = "sweep-pause"
     description = FaultDescription({Effect.PAUSES}, "Stall one thread", "resume it", like=["pause"], on_request=True)
     needs = frozenset({EXCHANGES})
 
@@ -326,7 +325,7 @@ class SweepKill(_OnNodes):
         behaviours: one or more of `kill-caller`, `kill-callee`, `stop-caller` and `stop-callee`; the kills by default.
     """
 
-    family: ClassVar[str] = "sweep-kill"
+    family = "sweep-kill"
     description = FaultDescription({Effect.RESTARTS}, "Kill {nodes}", "restart", like=["kill"], on_request=True)
     needs = frozenset({EXCHANGES, "kill"})
 

@@ -6,12 +6,12 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.nemesis import AlwaysSkipped, FaultImpact
+from splitbrain.harness.contracts.nemesis import AlwaysSkipped, FaultImpact, Nemesis
 from splitbrain.harness.history.faults import description_of
 from splitbrain.nemeses.victims import Victims, require_nodes, resolve
 
 
-class Targeted:
+class Targeted(Nemesis):
     """A nemesis whose faults affect selected nodes. Subclasses implement injection and healing.
 
     Args:
@@ -21,7 +21,6 @@ class Targeted:
             one.
     """
 
-    family: ClassVar[str]
     nodes_min: ClassVar[int] = 1
     usual_targets: ClassVar[Sequence[str]] = ("one", "minority", "primaries")
     """The default for the option `targets`, which selects the nodes that a fault affects.

@@ -8,22 +8,21 @@ has succeeded.
 import random as _random
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.cluster import Cluster, whole
-from splitbrain.harness.contracts.nemesis import IN_ORDER, FaultImpact, Source, TooFewNodes, unless_scheduled
-from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.nemesis import IN_ORDER, FaultImpact, Nemesis, Source, TooFewNodes, unless_scheduled
 from splitbrain.harness.contracts.system import system_of
-from splitbrain.harness.contracts.target import RERUN, HasUpgrade, Successor, SwitchesVersions, Target
+from splitbrain.harness.contracts.target import RERUN, Successor, SwitchesVersions, Target
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.verdicts.rule import REMAINING
 from splitbrain.nemeses import down, graceful
 from splitbrain.nemeses.migrations import Migrations
 
 
-class Upgrade:
+class Upgrade(Nemesis):
     """Rolling upgrades: nodes move one by one to another version under load, and optionally back.
 
     Without `to` and `packages`, the new version is the one under `upgrade` in the target file or compose file.
@@ -36,7 +35,7 @@ class Upgrade:
         patience: the longest time to wait for a node to be ready, or for a migration to finish, up to 60 s.
     """
 
-    family: ClassVar[str] = "upgrade"
+    family = "upgrade"
     description = FaultDescription(
         {Effect.RESTARTS}, "Stop {nodes} and change it from {from} to {to}", "start it", like=["kill"], on_request=True
     )
@@ -71,13 +70,13 @@ class Upgrade:
     def meet(self, target: Target) -> None:
         """Raises `Unsupported` if nothing names a new version."""
         self._target = target
-        if not (self.version or self.packages or (isinstance(target, HasUpgrade) and target.upgraded())):
-            how = "add the field `upgrade` to its file" if isinstance(target, HasUpgrade) else "set the option `to`"
+        if not (self.version or self.packages or (target.upgraded and target.upgraded())):
+            how = "add the field `upgrade` to its file" if target.upgraded else "set the option `to`"
             raise Unsupported(f"upgrade needs the next version of {target.name}: {how}")
 
     def meet_successor(self, successor: Successor) -> None:
         self._successor = successor
-        names = OfTarget(self._target).node_names or list(successor.labels)
+        names = self._target.node_names or list(successor.labels)
         system = system_of(successor.target, names)
         self._migrations = Migrations(self._target, system, successor.labels)
         self._movable = [node for node in successor.labels if not system.node(node).one_shot]

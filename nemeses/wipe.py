@@ -12,7 +12,6 @@ from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.contracts.abilities import replace_disk
 from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.nemesis import Source, unless_scheduled
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import own_volumes, system_of
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
@@ -24,12 +23,12 @@ from splitbrain.nemeses.victims import resolve
 class Wipe(Targeted):
     """Wipes: a node is killed, and returns with an empty data directory, or with new volumes if it is a container."""
 
-    family: ClassVar[str] = "wipe"
+    family = "wipe"
     description = FaultDescription(
         {Effect.RESTARTS}, "Kill {nodes} and erase the disk", "restart", on_request=True, claimed_by_default=False
     )
     usual_targets: ClassVar[Sequence[str]] = ("one", "primaries")
-    needs: ClassVar[frozenset[str]] = frozenset({"kill", "wipe"})
+    needs = frozenset({"kill", "wipe"})
     _target: Target
 
     def meet(self, target: Target) -> None:
@@ -38,7 +37,7 @@ class Wipe(Targeted):
     def check_nodes(self, nodes: Sequence[str]) -> None:
         """Raises `Unsupported` if none of the nodes has anything to erase."""
         super().check_nodes(nodes)
-        system = system_of(self._target, OfTarget(self._target).node_names or nodes)
+        system = system_of(self._target, self._target.node_names or nodes)
         if all(own_volumes(system, node) == {} for node in nodes):
             raise Unsupported(f"{self.family} erases volumes, but none of {', '.join(nodes)} has a volume of its own")
 

@@ -5,7 +5,7 @@ import json
 import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, flag, number
@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster, Connection, GuessesLeader
 from splitbrain.harness.contracts.system import LineService
-from splitbrain.harness.contracts.target import Bug, Trial
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.faults import primaries
 from splitbrain.harness.history.operation import Operation
@@ -268,7 +268,7 @@ PROMISES: Mapping[str, Sequence[str]] = {
 FAULTS = ("partition", "packet", "kill", "pause", "clock")
 
 
-class Maelstrom:
+class Maelstrom(Target):
     """Any program that speaks Maelstrom's protocol on standard input and output.
 
     Args:
@@ -281,17 +281,14 @@ class Maelstrom:
         records: whether to save all messages beside the nodes' log files.
     """
 
-    name: ClassVar[str] = "maelstrom"
-    workloads: ClassVar[Sequence[str]] = tuple(CLIENTS)
-    claims: ClassVar[Sequence[Claim]] = tuple(
+    name = "maelstrom"
+    workloads = tuple(CLIENTS)
+    claims = tuple(
         Claim.of(promise, promise, workload=workload, nemeses=FAULTS)
         for workload, promises in PROMISES.items()
         for promise in (*promises, "protocol")
     )
-    trials: ClassVar[Sequence[Trial]] = ()
-    bugs: ClassVar[Sequence[Bug]] = ()
-    membership: ClassVar[None] = None
-    infers_leader: ClassVar[bool] = True
+    infers_leader = True
 
     def __init__(
         self,
@@ -319,9 +316,6 @@ class Maelstrom:
     def client(self, workload: str, cluster: Cluster, node: str) -> Client:
         """Returns a client that sends the same requests as Maelstrom's client for the workload."""
         return CLIENTS[workload](lambda: cluster.connect(node))
-
-    async def ready(self, cluster: Cluster) -> None:
-        """Returns immediately, because every node has already responded to the `init` message."""
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
         """Returns the likely leader, inferred from the messages between nodes.

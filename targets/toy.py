@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import Layout, NodeService
-from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Rejoin, Trial
+from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Rejoin, Target, Trial
 from splitbrain.harness.node import RpcError
 
 if TYPE_CHECKING:
@@ -93,7 +93,7 @@ class Planted(Bug):
 
 
 @dataclass(frozen=True, slots=True)
-class Toy:
+class Toy(Target):
     """A target that runs an instance of a Python class on each node.
 
     `round_trips` names the server options, in milliseconds, that follow the layout of a plan with regions. Each lasts
@@ -120,7 +120,6 @@ class Toy:
     every_node_serves: bool = False
 
     def for_layout(self, layout: Layout, chosen: Collection[str]) -> Toy:
-        """See `harness.contracts.system.FollowsLayout`."""
         options = dict(self.service.options)
         for name, count in self.round_trips.items():
             if name not in chosen:

@@ -1,12 +1,12 @@
 """Base class for workloads: the `rate`, `mix` and `concurrency` options, pacing, and final reads."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from itertools import accumulate
 from random import Random
 from typing import Any, ClassVar
 
 from splitbrain.harness.basics.options import integer, number, weights
-from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW
+from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW, Workload
 from splitbrain.harness.generators import Generator, stagger
 from splitbrain.harness.history.operation import Operation
 from splitbrain.workloads.final_reads import final_reads
@@ -17,7 +17,7 @@ RATE_MAX = 1_000_000
 CONCURRENCY_MAX = 1_000_000
 
 
-class BaseWorkload:
+class BaseWorkload(Workload):
     """A workload that runs at a steady rate and ends with every client reading every object.
 
     A subclass overrides `draw`, or `operations` if an operation depends on earlier ones. It either sets `keys` or
@@ -28,11 +28,10 @@ class BaseWorkload:
         concurrency: number of clients, which the plan sets.
     """
 
-    name: ClassVar[str]
-    model: ClassVar[str]
-    expectations: ClassVar[Sequence[str]]
     _effects: ClassVar[Mapping[str, str]] = {}
     keys: int
+    rate: float
+    mix: Mapping[str, int]
 
     def __init__(
         self,
@@ -69,7 +68,6 @@ class BaseWorkload:
         return next((f for f, end in ends if at < end), list(self.mix)[-1])
 
     def effect_of(self, op: Operation) -> str | None:
-        """Says whether an invocation is a `read`, a `write`, a `consume` or `none`. None leaves it to the name."""
         return self._effects.get(op.f)
 
     def final(self) -> Generator:

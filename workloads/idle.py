@@ -1,15 +1,16 @@
 """Idle: clients send no requests, so the nodes communicate only with each other."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from collections.abc import Sequence
+from typing import ClassVar
 
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.generators import Generator, lift, sleep
 from splitbrain.harness.history.operation import NONE, Operation
 
 FOREVER_S = 1e9
 
 
-class Idle:
+class Idle(Workload):
     """Idle: clients send no requests, so the nodes communicate only with each other.
 
     `splitbrain maelstrom test --rate 0` uses this workload, so that you can inspect the logs of idle nodes. Such a run
@@ -35,6 +36,3 @@ class Idle:
 
     def effect_of(self, op: Operation) -> str | None:
         return NONE
-
-    def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        return {}

@@ -40,7 +40,7 @@ class Log(PolledLogs):
     name: ClassVar[str] = "log"
     model: ClassVar[str] = "log"
     _effects: ClassVar = {"send": WRITE, "poll": CONSUME, "commit": CONSUME, "committed": READ, "assign": NONE}
-    finishes_every_client: ClassVar[bool] = True
+    finishes_every_client = True
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = ("log", "availability", "recovers", "replicas-agree")
 

@@ -33,7 +33,7 @@ class Queue(BaseWorkload):
 
     name: ClassVar[str] = "queue"
     blocking: ClassVar[Sequence[str]] = ("dequeue",)
-    accepts_stand_ins: ClassVar[bool] = True
+    accepts_stand_ins = True
     model: ClassVar[str] = "queue"
     _effects: ClassVar = {"enqueue": WRITE, "dequeue": CONSUME}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)

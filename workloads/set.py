@@ -49,14 +49,7 @@ class Set(BaseWorkload):
     ) -> None:
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix={"add": 4, "read": 1})
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
-
-    @property
-    def keys_to_write(self) -> int:
-        """The number of keys that need at least one successful add.
-
-        The check of an empty set is inconclusive.
-        """
-        return self.keys if self.mix["add"] else 0
+        self.keys_to_write = self.keys if self.mix["add"] else 0  # the check of an empty set is inconclusive
 
     def probe_keys(self) -> Sequence[Key]:
         return range(self.keys)

@@ -18,7 +18,7 @@ from splitbrain.harness.basics.options import number, weights
 from splitbrain.harness.contracts import workload
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Connection
-from splitbrain.harness.contracts.workload import Key, Probe
+from splitbrain.harness.contracts.workload import Key, Probe, Workload
 from splitbrain.harness.generators import Context, Generator
 from splitbrain.harness.generators import any as any_of
 from splitbrain.harness.generators.protocol import Answer, node
@@ -33,7 +33,7 @@ from splitbrain.workloads.register import RegisterClient
 BROWSE, CHECKOUT = "browse", "checkout"
 
 
-class Shop:
+class Shop(Workload):
     """Shop: visitors browse a catalog, and some visitors place orders.
 
     It combines the workloads `catalog` and `checkout`.

@@ -54,7 +54,7 @@ class Stream(PolledLogs):
         "resend": NONE,
         "subscribe": NONE,
     }
-    finishes_every_client: ClassVar[bool] = True
+    finishes_every_client = True
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = ("stream", "availability", "recovers", "replicas-agree")
 

@@ -44,7 +44,7 @@ class Watch(BaseWorkload):
     name: ClassVar[str] = "watch"
     model: ClassVar[str] = "watches"
     _effects: ClassVar = {"write": WRITE, "poll": CONSUME, "watch": NONE}
-    finishes_every_client: ClassVar[bool] = True
+    finishes_every_client = True
     expectations: ClassVar[Sequence[str]] = ("watches", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, keys: int = 10, rate: float = 100, concurrency: int = 10) -> None:

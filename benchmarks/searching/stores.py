@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.searching.case import CONTROLS, LOCKS, STORES, Case, Subject, Workplace, digest, has_failed
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Bug, Target
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.selftest.selftest import subjects
@@ -50,7 +49,7 @@ def _bundled() -> list[Case]:
             runs_max=_RUNS,
         )
         for store, target in subjects().items()
-        for bug in OfTarget(target).bugs
+        for bug in target.bugs
     ]
 
 

@@ -13,7 +13,7 @@ from splitbrain.checkers.api.violations import Violations
 from splitbrain.checkers.common.requests import Request
 from splitbrain.harness.basics.options import Kind, Takes, declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.contracts.target import OUTDATED
 from splitbrain.harness.history.faults import FaultSpan, Status, fault_spans
 
@@ -38,7 +38,7 @@ _EXTENT = Kind(
 )
 
 
-class Api:
+class Api(Checker):
     """The resources of an HTTP API keep their acknowledged creates, updates and deletes.
 
     The anomalies are `lost-item`, `wrong-list`, `revived-item`, `lost-update` and `partial-write`. They count only if

@@ -15,7 +15,7 @@ from splitbrain.checkers.common.prefixes import PrefixStream
 from splitbrain.checkers.common.unconfirmed import defect
 from splitbrain.harness import native
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
@@ -27,7 +27,7 @@ REASONS_MAX = 3
 """Maximum number of keys named in the explanation of an inconclusive result."""
 
 
-class CollectionChecker:
+class CollectionChecker(Checker):
     """A checker implemented in the Rust core. Subclasses define `name`, `kinds`, `report` and `passed`."""
 
     name: ClassVar[str]

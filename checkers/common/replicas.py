@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.basics.options import declared
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.target import is_by_reads, recorded_comparison
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class ReplicasAgree:
+class ReplicasAgree(Checker):
     """Replicas: after all faults are healed, the nodes' own copies of the data are equal."""
 
     @declared("replicas-agree")

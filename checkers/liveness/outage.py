@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Annotated
 from splitbrain.harness.basics.options import DURATION, Takes, declared
 from splitbrain.harness.basics.units import duration_s, format_duration
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Budget, Loss, Result
 from splitbrain.harness.history.events import PROBE, markers
 from splitbrain.harness.history.faults import load_end_ns
 from splitbrain.harness.history.operation import WRITE
 from splitbrain.harness.impact.figures import affected_in_words, seconds_in_words
-from splitbrain.harness.impact.losses import Loss, loss_of
+from splitbrain.harness.impact.losses import loss_of
 from splitbrain.harness.impact.outage import OUTAGE, Outage, longest_outage, outages, why_unmeasurable
 from splitbrain.harness.impact.writes import Write, writes_of
 from splitbrain.harness.verdicts.attempts import TXN, Attempt, Reply, is_unconditional, of_probe

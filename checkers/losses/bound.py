@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING
 
 from splitbrain.checkers.common.collection import count
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Budget, Result
-from splitbrain.harness.impact.losses import LOST_WRITES, Loss, loss_of
+from splitbrain.harness.contracts.checker import Budget, Checker, Loss, Result
+from splitbrain.harness.impact.losses import LOST_WRITES, loss_of
 from splitbrain.harness.impact.writes import writes_of
 from splitbrain.harness.verdicts.judge import Checks
 
@@ -23,7 +23,7 @@ def may_yet_be_lost(partly_seen: int) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class LossBound:
+class LossBound(Checker):
     max: int
     workload: Workload
 

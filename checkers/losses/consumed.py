@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.checkers.common.collection import count
-from splitbrain.harness.contracts.checker import Result
+from splitbrain.harness.contracts.checker import Loss, Result
 from splitbrain.harness.history.operation import Operation, Type
-from splitbrain.harness.impact.losses import Loss, reported_loss
+from splitbrain.harness.impact.losses import reported_loss
 from splitbrain.harness.impact.writes import writes_of
 
 if TYPE_CHECKING:

@@ -7,8 +7,7 @@ from operator import attrgetter
 
 from splitbrain.checkers.common.findings import at
 from splitbrain.checkers.common.requests import Request, Requests
-from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.impact.losses import Loss
+from splitbrain.harness.contracts.checker import Anomaly, Loss
 
 _HIDDEN = "the sum of a counter does not show which additions it contains"
 

@@ -13,9 +13,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from splitbrain.checkers.common.collection import count
 from splitbrain.checkers.common.findings import at
 from splitbrain.harness.basics.errors import HistoryError
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, Loss
 from splitbrain.harness.history.operation import Operation
-from splitbrain.harness.impact.losses import Loss
 from splitbrain.harness.impact.writes import Read, Write, final_reads, may_be_cached, reads_after, writes_of
 
 if TYPE_CHECKING:

@@ -3,13 +3,14 @@
 from copy import copy
 from typing import TYPE_CHECKING, Self
 
+from splitbrain.harness.contracts.checker import Checker
 from splitbrain.harness.history.faults import phase_marks
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
 
-class JudgesEveryNode:
+class JudgesEveryNode(Checker):
     """The base class of checkers for which every final read counts, provided that the run waited for every node.
 
     Other tools do not wait, and their histories have no phase "settle". The runs of earlier releases did not wait for

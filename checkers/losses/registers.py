@@ -10,10 +10,10 @@ from splitbrain.checkers.common.core_results import refusal
 from splitbrain.checkers.common.findings import at
 from splitbrain.checkers.common.requests import NEVER_NS, Request, requests
 from splitbrain.harness import native
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, Loss
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.operation import Operation, Type
-from splitbrain.harness.impact.losses import OVERWRITTEN, Loss, MissedWrite, MissedWrites, first_completed
+from splitbrain.harness.impact.losses import OVERWRITTEN, MissedWrite, MissedWrites, first_completed
 from splitbrain.harness.impact.writes import Read, final_reads, may_be_cached, reads_after, writes_of
 
 if TYPE_CHECKING:

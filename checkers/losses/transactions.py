@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from splitbrain.checkers.common.findings import at
 from splitbrain.checkers.common.requests import Request, requests
 from splitbrain.harness.basics.options import is_whole
-from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.impact.losses import OVERWRITTEN, Loss
+from splitbrain.harness.contracts.checker import Anomaly, Loss
+from splitbrain.harness.impact.losses import OVERWRITTEN
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History

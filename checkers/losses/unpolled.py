@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 from splitbrain.checkers.common.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.losses.consumers import Consumer, Consumers, Receipts, Send, polled
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Result
+from splitbrain.harness.contracts.checker import Anomaly, Loss, Result
 from splitbrain.harness.history.operation import Operation
-from splitbrain.harness.impact.losses import Loss, first_completed
+from splitbrain.harness.impact.losses import first_completed
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History

@@ -1,18 +1,21 @@
-"""Finds plugins by name, spells their names, and reads their optional attributes."""
+"""Finds plugins by name, spells their names, and adapts them to their base classes."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cache, partial
 from importlib.metadata import EntryPoint, entry_points
-from typing import TYPE_CHECKING, Any
+from types import MappingProxyType
+from typing import Any, Generic, TypeVar, cast
 
 from splitbrain.harness.basics import text
 from splitbrain.harness.basics.errors import HarnessError, UnknownName
 from splitbrain.harness.basics.text import hyphenated, no_such
+
+_Base = TypeVar("_Base")
 
 # Discovery of targets, workloads, nemeses, checkers, clusters, protocols and reports by name, through entry points.
 #
@@ -168,20 +171,52 @@ def why_not_loaded(reference: str, problem: Exception) -> str:
     return f"{problem}; put its directory on PYTHONPATH" if is_missing else str(problem)
 
 
-# The base class through which the optional attributes of a plugin are read.
+# Each kind of plugin has a base class with defaults (see `harness.contracts`), from which a plugin need not derive.
+
+NO_ENTRIES: Mapping[str, Any] = MappingProxyType({})
+"""The default of an attribute that is a mapping. It is read-only, because all plugins share it."""
 
 
-class PluginView:
-    """Reads an attribute only when it is asked for, because a plugin's property may be costly or change in a run."""
+def adapted(plugin: object, base: type[_Base] | Callable[..., _Base]) -> _Base:
+    """Returns `plugin` as an instance of `base`, which supplies the attributes and methods that it lacks.
+
+    The attributes are not copied, because a property may be costly or change during a run.
+    """
+    assert isinstance(base, type), "the annotation has a callable only so that it admits an abstract class"
+    return cast("_Base", plugin if isinstance(plugin, base) else _adapter_class(base)(plugin))
+
+
+@cache
+def _adapter_class(base: type) -> type:
+    return type(base.__name__, (_Adapter, base), {})
+
+
+class _Adapter:
+    """Prefers a plugin's attributes to its own. These include `__class__`, so `isinstance` accepts either class."""
 
     def __init__(self, plugin: object) -> None:
-        self._plugin = plugin
+        object.__setattr__(self, "_plugin", plugin)
 
-    if not TYPE_CHECKING:  # a type checker would accept any name
+    def __getattribute__(self, name: str) -> Any:
+        try:
+            return getattr(object.__getattribute__(self, "_plugin"), name)
+        except AttributeError:
+            if getattr(getattr(type(self), name, None), "__isabstractmethod__", False) or not hasattr(type(self), name):
+                raise
+            return object.__getattribute__(self, name)
 
-        def __getattribute__(self, name):
-            default = super().__getattribute__(name)
-            return default if name.startswith("_") else getattr(self._plugin, name, default)
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(object.__getattribute__(self, "_plugin"), name, value)
+
+
+class Wrapper(Generic[_Base]):
+    """Behaves like `wrapped`, except for the attributes that a subclass defines."""
+
+    def __init__(self, wrapped: _Base) -> None:
+        self.wrapped = wrapped
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.wrapped, name)
 
 
 # Tells the bundled plugins, whose abilities are known, from those of third parties.

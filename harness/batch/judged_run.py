@@ -26,8 +26,7 @@ from splitbrain.harness.batch.failure_identity import (
     without_failures,
 )
 from splitbrain.harness.batch.pool import spare_task, tell
-from splitbrain.harness.contracts.checker import EXCUSED, Anomaly, Claim, Expectation
-from splitbrain.harness.contracts.optional_attributes import OfChecker, OfTarget
+from splitbrain.harness.contracts.checker import EXCUSED, Anomaly, Claim, Expectation, checker_attributes
 from splitbrain.harness.contracts.target import OUTDATED
 from splitbrain.harness.documents.run import Finding
 from splitbrain.harness.explaining.finding import Findings
@@ -498,14 +497,14 @@ def severity_names_for(checker: str) -> list[str]:
 
 def _declared(checker: str) -> Mapping[str, Sequence[str]]:
     """Returns the figures that a checker declares, each with its path in the checker's statistics."""
-    optional = OfChecker(checker_factory(checker))
-    return {key: (key,) for key in optional.figures.values()} or optional.measures
+    declared = checker_attributes(checker)
+    return {key: (key,) for key in declared.figures.values()} or declared.measures
 
 
 def _stale_reads(claim: ClaimVerdict, outcome: Outcome) -> dict[str, float]:
     """Counts the stale reads behind a violation. A checker of registers reports only one for each key."""
     experiment = outcome.experiment
-    has_registers = "staleness" in getattr(experiment.workload, "expectations", ())
+    has_registers = "staleness" in experiment.workload.expectations
     if not (has_registers and experiment.plan.expect):
         return {}
     if claim.verdict is not Verdict.FAIL or all(anomaly.key is None for anomaly in claim.anomalies):
@@ -568,7 +567,7 @@ def unclaimed_anomalies(outcome: Outcome) -> list[Anomaly]:
     run = RecordedRun.of(outcome)
     verdicts = corrections.judged_further(defaults, run)
     judged = {claim.expect.name for claim in (*experiment.claims, *defaults)}
-    if NO_CRASH not in {*judged, *OfTarget(experiment.target).dropped_claims}:
+    if NO_CRASH not in {*judged, *experiment.target.dropped_claims}:
         verdicts = [*verdicts, *_seen_by_watchdog(run)]
     return [anomaly for verdict in verdicts for anomaly in verdict.anomalies]
 

@@ -15,7 +15,6 @@ from splitbrain.harness.campaign.coverage import family_in_words
 from splitbrain.harness.campaign.recording import record_of_build
 from splitbrain.harness.contracts.abilities import CLIENTS
 from splitbrain.harness.contracts.aimed_faults import TRIGGER, is_in_start
-from splitbrain.harness.contracts.target import HasCommandSuite
 from splitbrain.harness.contracts.workload import LOST_WRITES, traits_of
 from splitbrain.harness.documents.campaign import EssentialDocument
 from splitbrain.harness.history.faults import covers
@@ -112,7 +111,7 @@ def _stoppable_roles(subject: Subject, runs: Sequence[Run]) -> list[str]:
     if not any(run.has_missed_load for run in runs):
         return roles
     target = make("targets", subject.space.target)
-    commands = target.command_suite(subject.system.names).commands if isinstance(target, HasCommandSuite) else ()
+    commands = target.command_suite(subject.system.names).commands
     hosts = {subject.system.node(name).role for command in commands for name in command.nodes}
     return [role for role in roles if role not in hosts]
 

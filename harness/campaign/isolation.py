@@ -14,7 +14,6 @@ from typing import NamedTuple
 
 from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.campaign.situations import NOT_MEASURED, NOT_TESTED, Cell, Proof
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.documents.campaign import (
     AnomalyCount,
     IsolationRow,
@@ -136,7 +135,7 @@ class Survey:
             return
         bounds = replace(space.bounds, workloads=(workload,))
         own = Level(name, menu(space.target, bounds))
-        offered = OfTarget(target).isolation_levels
+        offered = target.isolation_levels
         self.rows[name] = [requested] if ISOLATION in space.target.options else [*offered] or [requested]
         if not offered:
             self._fixed.append(own)

@@ -15,7 +15,7 @@ from splitbrain.harness.basics.units import duration_s, size_bytes
 from splitbrain.harness.cli.history import history_of, is_run, model_and_level, print_notes, reading_notes
 from splitbrain.harness.cli.plan_options import options_of
 from splitbrain.harness.contracts import workload
-from splitbrain.harness.contracts.checker import Budget, Checker, ReadsLogs, Result
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans import plan as plans
@@ -79,7 +79,7 @@ def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options])
     budget = _budget(given["budget"])
     opened = time.monotonic()
     file = history_of(path)
-    run = RunFolder.find(path) if file != path and isinstance(checker, ReadsLogs) else None
+    run = RunFolder.find(path) if file != path and checker.with_logs else None
     masks = secrets_of(plans.load(run.plan)).masks if run else Masks({})
     recorded = History.read(file, given["format"], lenient=True)
     whole = independent(recorded, model, given["independent"])
@@ -90,7 +90,7 @@ def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options])
     began = time.monotonic()
     budget = replace(budget, seconds=max(0.0, budget.seconds - (began - opened)))  # reading the file uses the budget
     with unmasked_logs(run.logs if run else None, masks) as logs:
-        checker = checker.with_logs(logs) if logs and isinstance(checker, ReadsLogs) else checker
+        checker = checker.with_logs(logs) if logs and checker.with_logs else checker
         if given["lenient"]:
             result, ignored = models.check_leniently(checker, history, budget=budget)
         else:

@@ -11,6 +11,7 @@ import click
 from click import Context, Parameter
 from click.shell_completion import CompletionItem, get_completion_class
 
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.terminal.output import echo
 
 Complete = Callable[[Context, Parameter, str], list[CompletionItem]]
@@ -57,7 +58,7 @@ def bugs(context: Context, parameter: Parameter, incomplete: str) -> list[Comple
     # When an option still lacks its value, click leaves the positional arguments unparsed in `args`.
     words = [context.params.get("target"), *(context.params.get("targets") or ()), *context.args]
     target = next((word for word in words if word in _installed("targets")), None)
-    found = plugins.load("targets", target)().bugs if target else ()
+    found = plugins.adapted(plugins.load("targets", target)(), Target).bugs if target else ()
     return [CompletionItem(bug.name, help=bug.story) for bug in found if bug.name.startswith(incomplete)]
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import docstring_parser
 import yaml
@@ -20,7 +20,6 @@ from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.options import ANY, REQUIRED, Option, options_of
 from splitbrain.harness.basics.plugins import printed_checker_name, printed_expectation
 from splitbrain.harness.contracts.cluster import HasKinds
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.documents.commands import DeclaredClaim, OptionDocument, PluginDocument, PluginFacts
 from splitbrain.harness.plans.factories import clusters_of
@@ -258,9 +257,9 @@ def _package(name: str) -> Entry:
 
 
 def _of_target(factory: _Factory) -> PluginFacts:
-    target = cast("Target | None", _made(factory))
-    if target is None:
+    if (made := _made(factory)) is None:
         return {}
+    target = plugins.adapted(made, Target)
     claims: list[DeclaredClaim] = [
         {
             "id": claim.id,
@@ -274,9 +273,7 @@ def _of_target(factory: _Factory) -> PluginFacts:
         "workloads": list(target.workloads),
         "clusters": clusters_of(target),
         "claims": claims,
-        "bugs": [
-            {"name": bug.name, "story": bug.story, "shows_as": list(bug.shows_as)} for bug in OfTarget(target).bugs
-        ],
+        "bugs": [{"name": bug.name, "story": bug.story, "shows_as": list(bug.shows_as)} for bug in target.bugs],
     }
 
 

@@ -8,19 +8,18 @@ a time. Network faults therefore outlast the change, and everything above this m
 import inspect
 from annotationlib import Format
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.basics.errors import NodeError, Unsupported
+from splitbrain.harness.basics.plugins import Wrapper
 from splitbrain.harness.contracts.abilities import Aim, FillsVolumes, SimulatedDisks
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import (
     Command,
     CommandService,
     Daemon,
-    Deployable,
     Exit,
     Finished,
     Place,
@@ -29,17 +28,18 @@ from splitbrain.harness.contracts.system import (
     Volumes,
     system_of,
 )
-from splitbrain.harness.contracts.target import ReplacesPrograms, Successor
+from splitbrain.harness.contracts.target import ReplacesPrograms, Successor, Target
 from splitbrain.harness.history.faults import Evidence
 
 _SUFFIX = "-upgraded"
 
 
-@dataclass(frozen=True, slots=True)
-class _Deployed:
-    name: str
-    service: CommandService
-    folder: Path | None
+class _Deployed(Wrapper[Target]):
+    """A target with another service."""
+
+    def __init__(self, target: Target, service: CommandService) -> None:
+        super().__init__(target)
+        self.service = service
 
 
 class TwoVersions:
@@ -82,12 +82,12 @@ class TwoVersions:
         elif not is_new and node in self._replaced:
             await processes.replace(node, self._replaced.pop(node))
 
-    def configuration(self, home: Path, target: Deployable, harness: Sequence[str], **how: Any) -> Any:
+    def configuration(self, home: Path, target: Target, harness: Sequence[str], **how: Any) -> Any:
         """See `harness.contracts.cluster.SupervisedCluster`."""
         how["variables"] = {**how["variables"], **self._successor.variables}
         return self._inner.configuration(home, self._deployed(target), harness, **how)
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         await self._inner.create(self._deployed(target), needs)
 
     def place(self, node: str) -> Place:
@@ -134,7 +134,7 @@ class TwoVersions:
         """Returns the container of a node's other version, if any."""
         return self._twins.get(node) if self.running(node) == node else node
 
-    def _deployed(self, target: Deployable) -> _Deployed:
+    def _deployed(self, target: Target) -> _Deployed:
         """Returns the target with the files and programs of both versions, and with the twins."""
         old, new = target.service, self._successor.service()
         assert isinstance(old, CommandService), "only such a service has a successor"
@@ -147,7 +147,7 @@ class TwoVersions:
             both["daemons"] = lambda node, *place: (new if node in self._logical else old).daemons(
                 self.logical(node), *place
             )
-        return _Deployed(target.name, replace(old, **both), OfTarget(target).folder)
+        return _Deployed(target, replace(old, **both))
 
 
 def _twin(system: System, node: str, name: str) -> SystemNode:

@@ -15,7 +15,6 @@ from splitbrain.harness.basics.options import Record, json_text
 from splitbrain.harness.basics.yaml_files import Document, Location
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import NodeService
 from splitbrain.harness.history.faults import FaultSpan, Status
 from splitbrain.harness.plans import capacity, syntax, targets
@@ -277,7 +276,7 @@ def judged_on_something(plan: Plan) -> Plan:
     offer = offer_of(plan.target)
     plan = offer.fitted(plan)
     if plan.patience is None:
-        usual_s = default_patience_s(OfTarget(make("targets", plan.target)).recovery_s, plan.settle)
+        usual_s = default_patience_s(make("targets", plan.target).recovery_s, plan.settle)
         plan = plan.model_copy(update={"patience": plan.recovery or usual_s})
     families = [family for name in plan.families for family in PACKAGES.get(name, (name,))]
     is_claimed = ALL not in families and any(claim.speaks_for(plan.workload.name, families) for claim in offer.claims)
@@ -295,7 +294,7 @@ _ROUND_TRIPS_PER_RECOVERY = 10
 def usual_recovery_s(contender: Experiment) -> float:
     """Returns the unit of the durations. It is also the timeout, so it is never below the user's."""
     for_distance_s = _ROUND_TRIPS_PER_RECOVERY * contender.layout.longest_round_trip_s
-    return max(OfTarget(contender.target).recovery_s or 0, RECOVERY_S, for_distance_s, contender.plan.timeout)
+    return max(contender.target.recovery_s or 0, RECOVERY_S, for_distance_s, contender.plan.timeout)
 
 
 def has_known_timers(contender: Experiment) -> bool:
@@ -305,4 +304,4 @@ def has_known_timers(contender: Experiment) -> bool:
     """
     service = getattr(contender.target, "service", None)
     is_bundled_store = isinstance(service, NodeService) and service.node_class.startswith("splitbrain.")
-    return is_bundled_store or OfTarget(contender.target).recovery_s is not None
+    return is_bundled_store or contender.target.recovery_s is not None

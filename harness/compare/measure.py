@@ -2,19 +2,18 @@
 
 from bisect import bisect_left
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import compress
-from typing import Any, Protocol, TypedDict, runtime_checkable
+from typing import Any, TypedDict
 
 from splitbrain.harness.basics.text import listed
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.compare.evidence import ASKED_MIN
 from splitbrain.harness.compare.rules import Certainty, Figure, Rule, as_fields, damage_by_experiment, number_at
-from splitbrain.harness.contracts.checker import Result
-from splitbrain.harness.contracts.optional_attributes import OfChecker
-from splitbrain.harness.contracts.workload import select_flow
+from splitbrain.harness.contracts.checker import Result, checker_attributes
+from splitbrain.harness.contracts.workload import Workload, select_flow
 from splitbrain.harness.documents.comparison import (
     InvariantResult,
     ModelViolation,
@@ -32,7 +31,6 @@ from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.impact.losses import LOST_WRITES
 from splitbrain.harness.impact.measuring import Facts
 from splitbrain.harness.plans.experiment import Experiment
-from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.verdicts.attempts import TXN, subject_of
 from splitbrain.harness.verdicts.judge import Checks, statistic_of
 from splitbrain.harness.verdicts.stalls import WithoutStalls, is_about_time
@@ -40,7 +38,7 @@ from splitbrain.harness.verdicts.stalls import WithoutStalls, is_about_time
 # Measures the consistency and availability of a history, regardless of what the target claims.
 #
 # The models, the lost writes and the agreement of the replicas are facts of the run (`harness.impact`). Each other
-# metric comes from one of the workload's checkers, which declares it (`harness.contracts.checker.HasMeasures`). None
+# metric comes from one of the workload's checkers, which declares it (`Checker.measures`). None
 # means that a value could not be measured.
 
 PERIODS = ("calm", "faults")
@@ -167,7 +165,7 @@ class Measure:
         return {
             words: _figure(self._check(name), [statistic])
             for name in self._expectations
-            for words, statistic in OfChecker(checker_factory(name)).figures.items()
+            for words, statistic in checker_attributes(name).figures.items()
         }
 
     def result(self, checker: str) -> Result | None:
@@ -186,7 +184,7 @@ class Measure:
 
     def figures(self) -> tuple[dict[str, float | None], ModelViolation | None]:
         """Returns the counts that the workload's checkers report, such as "units oversold", and the first violation."""
-        results = {name: self._check(name) for name in self._expectations if OfChecker(checker_factory(name)).figures}
+        results = {name: self._check(name) for name in self._expectations if checker_attributes(name).figures}
         violations = (_violation(name, result) for name, result in results.items() if result.anomalies)
         return {words: figure.value for words, figure in self.counts().items()}, next(violations, None)
 
@@ -345,21 +343,13 @@ def _next_fault_ns(history: History, after_ns: int) -> int | None:
 #
 # A partitioned store can refuse orders, or accept orders at the risk of overselling. The business decides which is
 # worse, so both are counted. Refusals are counted in the same way for every workload that describes its operations in
-# business terms (`AsksFor`). The workload's checkers count the damage (`harness.contracts.checker.HasFigures`).
+# business terms (`Workload.asks_for`). The workload's checkers count the damage (`Checker.figures`).
 
 Refusals = dict[str, RefusalCounts]
 """Maps each kind of request, such as "orders", to its counts of `asked`, `refused` and `unanswered` requests."""
 
 
-@runtime_checkable
-class AsksFor(Protocol):
-    """A workload that describes its operations in business terms, such as "orders"."""
-
-    asks_for: Mapping[str, str]
-    """Maps each operation name to a plural noun, such as "orders". If the workload has flows, names are `flow/f`."""
-
-
-def count_refusals(workload: object, history: History) -> Refusals:
+def count_refusals(workload: Workload, history: History) -> Refusals:
     """Counts the requests that were sent during the load phase and were not served.
 
     A rejection that reports the store's state, such as "sold out", counts as served. A request without a response is
@@ -368,7 +358,7 @@ def count_refusals(workload: object, history: History) -> Refusals:
     events = zip(history.column("index"), history.column("process"), strict=True)
     unsent = {index for index, process in events if process >= SPARE_PROCESS}
     found: Refusals = {}
-    for name, noun in (workload.asks_for if isinstance(workload, AsksFor) else {}).items():
+    for name, noun in (workload.asks_for).items():
         flow, _, f = name.rpartition("/")
         answers = client_answers(select_flow(history, flow or None)).of(f)
         load = answers.between(0, load_end_ns(history))

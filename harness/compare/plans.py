@@ -23,7 +23,6 @@ from splitbrain.harness.compare.contenders import (
 from splitbrain.harness.compare.rules import rule_of, shows_losses
 from splitbrain.harness.contracts.checker import NO_CLAIM, Claim, Expectation
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.workload import Workload, effect_in_mix
 from splitbrain.harness.documents.comparison import RunFigures, Targets
 from splitbrain.harness.gate import series
@@ -388,7 +387,7 @@ def _rate(contender: Experiment, pace: _Pace) -> float:
 def _contended_options(workload: Workload, rate: float) -> dict[str, Any]:
     """Returns the options of a load on few keys. It has as many reads as writes, if it had none or mostly reads."""
     options: dict[str, Any] = {"rate": rate, **dict.fromkeys(evidence.KEY_OPTIONS, evidence.CONTENDED_KEYS)}
-    own, even = OfWorkload(workload).mix or {}, _mix(workload, 1)
+    own, even = workload.mix or {}, _mix(workload, 1)
     reads = sum(weight for f, weight in own.items() if effect_in_mix(workload, f) is READ)
     if even and not 0 < reads <= sum(own.values()) / 2:
         options["mix"] = even
@@ -397,7 +396,7 @@ def _contended_options(workload: Workload, rate: float) -> dict[str, Any]:
 
 def _mix(workload: Workload, reads_per_write: int) -> Mapping[str, Any] | None:
     """Returns the workload's mix with another share of reads, or None if it has no such mix."""
-    mix = OfWorkload(workload).mix or {}
+    mix = workload.mix or {}
     read = next((f for f in mix if effect_in_mix(workload, f) is READ), None)
     writes = {f: weight for f, weight in mix.items() if f != read}
     if read is None or not writes:

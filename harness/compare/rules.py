@@ -9,8 +9,7 @@ from enum import StrEnum
 from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.basics.text import listed
 from splitbrain.harness.compare.evidence import ASKED_MIN, is_write
-from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.contracts.optional_attributes import OfChecker, OfWorkload
+from splitbrain.harness.contracts.checker import Expectation, checker_attributes
 from splitbrain.harness.contracts.workload import LOST_WRITES, Workload
 from splitbrain.harness.documents.comparison import FindingDocument, Harm, RunFigures, SeedFigures, Share, TargetFigures
 from splitbrain.harness.plans.factories import checker_factory
@@ -67,7 +66,7 @@ class Rule:
 
 def rule_of(workload: Workload) -> Rule:
     """Returns the rule. A workload without invariants or a strict model is judged by its first checker of data."""
-    if invariants := OfWorkload(workload).invariants:
+    if invariants := workload.invariants:
         return Rule(APPLICATION, "; ".join(invariants.values()), list(invariants))
     for rung in LADDER:
         if rung.name in STRICT_MODELS and set(rung.checkers) <= set(workload.expectations):
@@ -87,14 +86,14 @@ def _summary_of(checker: str) -> str:
 def shows_losses(workload: Workload) -> bool:
     """Returns whether a lost write would break the workload's rule, even if no client read it in time."""
     keeps_every_write = getattr(workload, "model", None) == "list-append"  # a plugin may lack a model
-    if keeps_every_write or LOST_WRITES in OfWorkload(workload).detects:
+    if keeps_every_write or LOST_WRITES in workload.detects:
         return True
-    return any(OfChecker(checker_factory(name)).judges_final_reads for name in rule_of(workload).checkers)
+    return any(checker_attributes(name).judges_final_reads for name in rule_of(workload).checkers)
 
 
 def needs_loss_workload(workload: Workload) -> bool:
     """Returns whether a store that drops every write would keep the application's invariants, as a bank's total."""
-    return bool(OfWorkload(workload).invariants) and not shows_losses(workload)
+    return bool(workload.invariants) and not shows_losses(workload)
 
 
 # A number of a comparison that knows whether it was measured, is a lower bound, or was not measured.

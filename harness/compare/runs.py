@@ -24,7 +24,6 @@ from splitbrain.harness.compare.contenders import (
 from splitbrain.harness.compare.evidence import Gap, Requests
 from splitbrain.harness.compare.measure import (
     PERIODS,
-    AsksFor,
     Measure,
     bounded_fields,
     count_refusals,
@@ -45,7 +44,6 @@ from splitbrain.harness.compare.rules import (
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.contracts.system import NodeService, System
 from splitbrain.harness.contracts.target import Target
-from splitbrain.harness.contracts.workload import HasFlows
 from splitbrain.harness.documents.comparison import FindingName, RunFigures, Targets
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.history.faults import Effect, fault_spans
@@ -55,7 +53,7 @@ from splitbrain.harness.impact.isolation import reading_to_json
 from splitbrain.harness.observers.live_checks import Standings
 from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.loads import fixed_rate
-from splitbrain.harness.plans.plan import Plan, PluginSpec
+from splitbrain.harness.plans.plan import Plan, PluginSpec, make_target
 from splitbrain.harness.plans.regions import Region, Regions
 from splitbrain.harness.plans.script import Entry
 from splitbrain.harness.running import corrections
@@ -130,7 +128,7 @@ class _ProgressReporter:
 
 def portable_targets() -> list[str]:
     """Returns the names of the installed targets that run on every cluster, including the simulator."""
-    made: dict[str, Target] = {name: plugins.load("targets", name)() for name in plugins.names("targets")}
+    made: dict[str, Target] = {name: make_target(PluginSpec(name=name)) for name in plugins.names("targets")}
     return [name for name, target in made.items() if isinstance(target.service, NodeService)]
 
 
@@ -176,7 +174,7 @@ def json_columns(outcome: Outcome) -> RunFigures:
         "gap": evidence.Gap.LEADER.value,
         "unrestarted": {},
         "outage": "",
-        "nouns": dict(workload.asks_for) if isinstance(workload, AsksFor) else {},
+        "nouns": dict(workload.asks_for),
         "sides": {side: {} for side in SIDES},
         "violation": None,
         "availability": dict.fromkeys(SIDES),
@@ -215,7 +213,7 @@ def json_columns(outcome: Outcome) -> RunFigures:
     timed = measure.unstalled.of_service
     requests = Requests(timed, usual_recovery_s(outcome.experiment))
     outage = evidence.outage(timed, requests)
-    has_flows, has_regions = isinstance(workload, HasFlows), has_own_regions(outcome.experiment)
+    has_flows, has_regions = bool(workload.flows), has_own_regions(outcome.experiment)
     applied = [fault for fault in fault_spans(outcome.history) if fault.applied]
     measured = {
         **measured,

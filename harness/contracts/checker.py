@@ -1,19 +1,21 @@
 """Claims, and the checker interface. A checker judges a history and returns evidence for each violation."""
 
+from abc import abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import (
     TYPE_CHECKING,
     Any,
+    ClassVar,
     Protocol,
     TypedDict,
-    runtime_checkable,
 )
 
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.json_types import Json, JsonObject
+from splitbrain.harness.basics.plugins import NO_ENTRIES
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.history.faults import covers
 
@@ -95,50 +97,120 @@ def _text(value: object) -> str:
     return value if isinstance(value, str) else str(value)
 
 
-class Checker(Protocol):
+class Stream(Protocol):
+    """An incremental check of a growing history."""
+
+    @property
+    def ops(self) -> int:
+        """The number of operations checked so far. Operations that the checker has deferred are not counted."""
+        ...
+
+    def feed(self, batch: History) -> Anomaly | None:
+        """Checks the next batch of events. Returns a violation with its proof, or None.
+
+        Only the first violation is returned, and only once. A violation is returned only if no later event could
+        disprove the violation, whatever the outcome of the open operations. The reporting delay depends on the checker.
+        Raises `HistoryError` if the events are invalid for the model.
+        """
+        ...
+
+    def finish(self, *, budget: Budget | None = None) -> Result:
+        """Returns the result that `check` would give for the complete history, reusing the work done so far."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class Loss:
+    """The lost writes of a history.
+
+    Attributes:
+        count: Their number, or None if it was not measured.
+        why: The reason why there is no count, or why more may have been lost. Empty if the count is exact.
+        events: The indices of their invocations, as far as they are known.
+        example: The proof of one loss.
+        may_be_late: Whether nothing but a wait can show that the missing writes will not appear yet.
+        partly_seen: The number of further writes that some copies have, and others lack.
+    """
+
+    count: int | None
+    why: str = ""
+    events: frozenset[int] = frozenset()
+    example: Anomaly | None = None
+    may_be_late: bool = False
+    partly_seen: int = 0
+
+    @property
+    def is_exact(self) -> bool:
+        return self.count is not None and not self.why
+
+
+class Checker:
     """A plugin that judges histories, registered in the entry-point group `splitbrain.checkers`.
 
     The registered object is called with the options of the claim: `{availability: {min: 0.99}}` passes `min=0.99`.
     Unknown or malformed options raise `UsageError`.
     """
 
+    covered_by_invocations: bool = False
+    """Whether a pass needs only requests that were sent during the faults, not requests that succeeded."""
+
+    judges_final_reads: bool = False
+    """Whether a final read that lacks a write is a violation, so that the run first waits for slow replicas."""
+
+    unseen_writes: str = ""
+    """The statistic that counts the acknowledged writes which no read has shown yet. The run waits for them too."""
+
+    provisional_anomalies: Sequence[str] | None = None
+    """The anomalies of such a checker, or of one about time, that more time could undo. None stands for all.
+
+    A run that was cut off reports only the others, and none of its reads is final until the wait is over.
+    """
+
+    figures: ClassVar[Mapping[str, str]] = NO_ENTRIES
+    """Maps the label of a count in `compare`, such as "units oversold", to a statistic of the checker's result."""
+
+    measures: ClassVar[Mapping[str, Sequence[str]]] = NO_ENTRIES
+    """Maps a standard measure of `compare`, such as `lost_writes`, to statistics of the checker's result."""
+
+    data_types: ClassVar[Mapping[str, Callable[..., Any]]] = NO_ENTRIES
+    """The factories of the checker's data types, which the reference lists with their options."""
+
+    with_logs: Callable[[Path], Checker] | None = None
+    """Returns the checker for the nodes' logs in a folder, if it reads logs.
+
+    The folder has one subdirectory per node, and might not exist. Logs that the options name take precedence.
+    """
+
+    _losses: Callable[[History, Budget], Loss] | None = None
+    """Finds every lost write. Of a checker that measures losses without it, only the result is known."""
+
+    @abstractmethod
     def check(self, history: History, *, budget: Budget) -> Result: ...
 
+    def stream(self, so_far: Callable[[], History]) -> Stream | None:
+        """Returns a new stream, or None if the checker requires the complete history.
 
-@runtime_checkable
-class HasFigures(Protocol):
-    """A checker that measures the damage from violations, such as the number of units oversold.
-
-    The counts are used to compare targets. Lower is better.
-    """
-
-    figures: Mapping[str, str]
-    """Maps a label in reports, such as "units oversold", to a key of `Result.stats`."""
-
-
-@runtime_checkable
-class HasMeasures(Protocol):
-    """A checker that reports standard metrics, such as staleness, for `splitbrain compare`."""
-
-    measures: Mapping[str, Sequence[str]]
-    """Maps each metric's name to the path of nested keys under which `Result.stats` holds its value.
-
-    The metrics are `staleness_ms`, `convergence_s`, `lost_writes` and `recovery_s` (see
-    `harness.compare.runs`).
-    """
-
-
-@runtime_checkable
-class ReadsLogs(Protocol):
-    """A checker that also reads the logs of the nodes."""
-
-    def with_logs(self, folder: Path) -> Checker:
-        """Returns a checker that reads the node logs in `folder`.
-
-        `folder` has one subdirectory per node, and might not exist. If the checker's options name logs, those logs take
-        precedence.
+        `so_far` returns all recorded events, including those not fed yet. The stream calls `so_far` to build the proof
+        of a violation, so the stream does not need to store the events.
         """
-        ...
+        return None
+
+    def _suspector(self, workload: Workload) -> Suspector | None:
+        """Returns what watches a run for the signs of a loss, if the checker needs the final reads."""
+        return None
+
+    def _for_workload(self, workload: Workload) -> Checker:
+        """Returns the checker for a workload, on whose conditions or other checkers it may build."""
+        return self
+
+    def _excusing_lag(self) -> Checker:
+        """Returns a checker that does not blame a single node for a missing write, because nobody waited for it."""
+        return self
+
+
+def checker_attributes(name: str) -> Checker:
+    """Returns the class attributes of the named checker, which need no options. Raises `UnknownName`."""
+    return plugins.adapted(plugins.load("checkers", name), Checker)
 
 
 # Claims: the guarantees that a target makes. Each claim also lists the faults under which it must hold.
@@ -239,13 +311,6 @@ SUSPECTED_LOSS = "suspected-loss"
 class Suspector(Protocol):
     def stream(self, so_far: Callable[[], History]) -> Any:
         """Returns a new stream, as a checker does that can check a history during a run."""
-
-
-@runtime_checkable
-class Suspects(Protocol):
-    """A checker that needs the final reads, but knows the signs of a loss."""
-
-    def _suspector(self, workload: Workload) -> Suspector | None: ...
 
 
 class AnomalyDocument(TypedDict):

@@ -6,7 +6,7 @@ other than `Failed`, as indeterminate.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
@@ -112,15 +112,6 @@ class SentRequest(NamedTuple):
         return "\n".join(lines)
 
 
-@runtime_checkable
-class DescribesRequests(Protocol):
-    """A target whose file may describe its clients."""
-
-    def describes_requests(self, workload: str) -> bool: ...
-
-    def sent_request(self, workload: str, op: Operation) -> SentRequest: ...
-
-
 def field_of(workload: str, f: str) -> str:
     """Returns the words that blame the request for an operation. `BLAMED_FIELD` matches them."""
     return f"the target file's client.http.{workload}.{f}"
@@ -147,13 +138,6 @@ class Endpoint:
     user: str | None = None
     password: str | None = None
     database: str | None = None
-
-
-@runtime_checkable
-class HasEndpoints(Protocol):
-    """A target that chooses its own ports and credentials."""
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint: ...
 
 
 # The token that a setup step of the current run has issued.

@@ -20,7 +20,8 @@ from weakref import WeakKeyDictionary
 from splitbrain.harness.history.faults import Evidence
 
 if TYPE_CHECKING:
-    from splitbrain.harness.contracts.system import Command, Deployable, Exit, Finished, Place, Volumes
+    from splitbrain.harness.contracts.system import Command, Exit, Finished, Place, Volumes
+    from splitbrain.harness.contracts.target import Target
 
 
 T = TypeVar("T")
@@ -325,7 +326,7 @@ class Cluster(Protocol):
         """Returns monotonic nanoseconds since the cluster's epoch. In the simulator, the time is virtual."""
         ...
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         """Creates the nodes of the target. The harness then starts those that are not running, in the system's order.
 
         `needs` lists the capabilities that the run will use, so that the cluster can prepare for them. For example,
@@ -424,7 +425,7 @@ class ReportsExits(Protocol):
 class HasKinds(Protocol):
     """A cluster class that delegates to one of several other cluster classes, depending on the target."""
 
-    def kind_for(self, target: Deployable, options: Mapping[str, Any]) -> type[Cluster]:
+    def kind_for(self, target: Target, options: Mapping[str, Any]) -> type[Cluster]:
         """Returns the cluster class that runs `target`. This is a class method."""
         ...
 
@@ -452,7 +453,7 @@ class SupervisedCluster(Protocol):
     def configuration(
         self,
         home: Path,
-        target: Deployable,
+        target: Target,
         harness: Sequence[str],
         *,
         seed: int,

@@ -6,13 +6,24 @@ out the fault. Each nemesis has its own worker, so a slow fault does not block t
 
 import asyncio
 import random as _random
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from abc import abstractmethod
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.text import name_list
-from splitbrain.harness.history.faults import Evidence, Fault, FaultSpan, Injection, Status, family_of, nemesis_ops
+from splitbrain.harness.contracts.target import Successor
+from splitbrain.harness.history.faults import (
+    Evidence,
+    Fault,
+    FaultSpan,
+    Injection,
+    Status,
+    description_of,
+    family_of,
+    nemesis_ops,
+)
 
 if TYPE_CHECKING:
     import random
@@ -53,7 +64,7 @@ class FaultImpact:
         return self.down | frozenset(self.drops)
 
 
-class Nemesis(Protocol):
+class Nemesis:
     """A plugin that injects faults, registered in the entry-point group `splitbrain.nemeses`.
 
     The registered object is called with the JSON options of the plan's entry. Every nemesis accepts the option
@@ -64,47 +75,98 @@ class Nemesis(Protocol):
     a fault's parameters, the optional method `describe(draw)` returns the description of that fault.
     """
 
-    family: ClassVar[str]
+    family: str
     """The name of the fault family, such as `partition`. Its operations are `start-<family>` and `stop-<family>`."""
-
-    @property
-    def needs(self) -> frozenset[str]:
-        """Returns the required capabilities, a subset of `harness.contracts.cluster.CAPABILITIES`."""
-        ...
 
     interval_s: float
 
+    needs: frozenset[str] = frozenset()
+    """The required capabilities, a subset of `harness.contracts.cluster.CAPABILITIES`."""
+
+    faults_max: int | None = None
+    """The number of faults after which a rolling schedule ends."""
+
+    load_factor: float = 1.0
+    """The most by which a fault multiplies the rate of requests. The run gets as many more clients."""
+
+    outcomes: str = ""
+    """`power-loss` or `failed-call` if a sweep of crash points has to try the outcomes of such a fault."""
+
+    mean_duration_s: float | None = None
+    """The mean duration of a scheduled fault, if it differs from `interval_s`."""
+
+    draw_numbered: Callable[[random.Random, int], Mapping[str, Any]] | None = None
+    """Replaces `draw` in a schedule, if the parameters depend on the fault's number."""
+
+    block_of: Callable[[str], Block] | None = None
+    """Returns the `Block` of a fault by its ID, if the faults wait for a test's message."""
+
+    meet_successor: Callable[[Successor], None] | None = None
+    """Receives the next version once, before the run starts, if the nemesis moves nodes between two versions.
+
+    That version is the target with the option `version` and with `packages`, if those are set, and otherwise the one
+    that the target describes.
+    """
+
+    version: str | None = None
+    packages: Sequence[Mapping[str, Any]] = ()
+
+    @abstractmethod
     def draw(self, random: random.Random) -> Mapping[str, Any]:
         """Generates the JSON parameters of the next fault. Must have no side effects other than advancing `random`.
 
         The parameter `when` selects the fault's timing (`harness.faults.timing`).
         """
-        ...
 
+    @abstractmethod
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         """Returns the nodes and links that a fault may take down in the worst case.
 
         `draw` holds the fault's parameters, as in `inject`. This method must have no side effects.
         """
-        ...
 
-    async def setup(self, cluster: Cluster) -> None:
-        """Prepares the nemesis before the load starts. May probe the cluster, but must not disturb it."""
-
+    @abstractmethod
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         """Activates the fault and collects evidence from each affected node.
 
         If a generated parameter has the value `"primaries"`, `fault.draw["primaries"]` lists the current primaries
         reported by the target. The list may be empty.
         """
-        ...
 
+    @abstractmethod
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         """Heals the fault, even if `inject` failed partway. Idempotent.
 
         Each node's evidence confirms the heal and reports the fault's effects, such as the number of dropped packets.
         """
-        ...
+
+    def meet_system(self, system: System) -> None:
+        """Receives all nodes, including those that it may not affect, before any other call. May raise `UsageError`."""
+
+    def isolate_from(self, others: Sequence[str]) -> None:
+        """Receives the nodes that a partition may separate from the targeted ones, before the run starts."""
+
+    def meet(self, target: Target) -> None:
+        """Receives the target once, before the run starts. Raises `Unsupported` if it lacks a required feature."""
+
+    def check_nodes(self, nodes: Sequence[str]) -> None:
+        """Raises `TooFewNodes` if there are too few nodes, and `UsageError` if the options do not fit the nodes."""
+        if len(nodes) < (least := description_of(self).nodes_min):
+            raise AlwaysSkipped(f"{self.family} needs at least {least} nodes, but this cluster has {len(nodes)}")
+
+    def unused_options(self, source: Source) -> Mapping[str, str]:
+        """Returns the options that would change nothing, given the others, whether or not they are set.
+
+        Each has the words that follow "has no effect" in the error, such as "unless `kinds` includes slow".
+        """
+        return {}
+
+    async def setup(self, cluster: Cluster) -> None:
+        """Prepares the nemesis before the load starts. May probe the cluster, but must not disturb it."""
+
+    async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Returns more parameters for a fault that is due, for `toll` and `inject`. Must not disturb anything."""
+        return {}
 
     async def teardown(self, cluster: Cluster) -> None:
         """Removes anything that this fault family may have left on any node. Called after the last heal."""
@@ -119,56 +181,6 @@ class TooFewNodes(UsageError):
 
 class AlwaysSkipped(TooFewNodes):
     """The error raised if a cluster is so small that the nemesis would skip every fault."""
-
-
-@runtime_checkable
-class ChecksNodes(Protocol):
-    """A nemesis that has requirements on the cluster's nodes, such as a minimum number."""
-
-    def check_nodes(self, nodes: Sequence[str]) -> None:
-        """Checks the cluster's nodes before the run starts. Raises `TooFewNodes` if there are too few nodes, and
-        `UsageError` if the nemesis's options do not fit the nodes."""
-        ...
-
-
-@runtime_checkable
-class MeetsTarget(Protocol):
-    """A nemesis that needs access to the target, not only to its nodes."""
-
-    def meet(self, target: Target) -> None:
-        """Receives the target once, before the run starts. Raises `Unsupported` if the target lacks a required
-        feature."""
-        ...
-
-
-@runtime_checkable
-class MeetsSystem(Protocol):
-    """A nemesis that needs the roles or the host names of all nodes, including those that it may not affect."""
-
-    def meet_system(self, system: System) -> None:
-        """Receives the system once, before any other method is called. May raise `UsageError`."""
-        ...
-
-
-@runtime_checkable
-class ChoosesLate(Protocol):
-    """A nemesis whose faults depend on what it observes when a fault is due."""
-
-    async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Returns more parameters for the fault, which `toll` and `inject` then receive. Must not disturb anything."""
-        ...
-
-
-@runtime_checkable
-class CutsLinks(Protocol):
-    """A nemesis that can cut off the nodes of one role from the nodes of other roles."""
-
-    def isolate_from(self, others: Sequence[str]) -> None:
-        """Sets the nodes that a partition separates from the targeted nodes. Called before the run starts.
-
-        `others` excludes the nodes that are exempt from faults.
-        """
-        ...
 
 
 # The parameters of a fault (its draw) that the harness interprets, and the draw of a family's first fault.
@@ -258,15 +270,6 @@ LEFT_BY = "left_by"
 """The field of a heal that names the test which has ended without healing its fault."""
 
 
-@runtime_checkable
-class AnnouncesFaults(Protocol):
-    """A target whose test commands inject faults for which the nodes must be prepared."""
-
-    def announced_faults(self) -> Sequence[Any]:
-        """Returns the nemeses, written as in a plan."""
-        ...
-
-
 def planned_faults[Span: Mapping[str, object]](spans: Iterable[Span]) -> list[Span]:
     """Returns the entries of faults.jsonl that the plan caused."""
     return [span for span in spans if not _is_own(span)]
@@ -310,18 +313,6 @@ Source = Literal["schedule", "script", "test"]
 """What starts and ends the faults of a nemesis."""
 
 
-@runtime_checkable
-class KnowsUnusedOptions(Protocol):
-    """A nemesis with options that matter only together with others."""
-
-    def unused_options(self, source: Source) -> Mapping[str, str]:
-        """Returns the options that would change nothing, whether or not they are set.
-
-        Each has the words that follow "has no effect" in the error, such as "unless `kinds` includes slow".
-        """
-        ...
-
-
 def unless_chosen(selector: str, chosen: Collection[str], **users: Sequence[str]) -> dict[str, str]:
     """Returns the options that none of the `chosen` values of the option `selector` uses.
 
@@ -358,8 +349,7 @@ def clients_of(resolved: Mapping[str, Any]) -> list[str]:
 class Block:
     """The `with` block of a test whose fault waits for a message, which the block itself may have to cause.
 
-    A nemesis with such faults has the method `block_of(fault_id)`. It sets `may_begin` if it goes on waiting while the
-    block runs, and gives up at `has_ended`.
+    The nemesis sets `may_begin` if it goes on waiting while the block runs, and gives up at `has_ended`.
     """
 
     may_begin: asyncio.Event = field(default_factory=asyncio.Event)

@@ -1,12 +1,16 @@
 """The interface of a protocol: the clients for any server that speaks it, however it is deployed."""
 
-from collections.abc import Callable, Mapping, Sequence
+from abc import abstractmethod
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from socket import socket
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, ClassVar
 
-from splitbrain.harness.basics.plugins import PluginView
+from splitbrain.harness.basics.plugins import NO_ENTRIES
 from splitbrain.harness.contracts.cluster import RunsCommands
+from splitbrain.harness.contracts.target import AskPosition, Copies
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.history.events import Form, Variation
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.client import Client, SyncClient
@@ -16,7 +20,7 @@ if TYPE_CHECKING:
 
 
 ACCEPTED = "accepted"
-"""The option of a protocol that holds the result of `Probes.probe`."""
+"""The option of a protocol that holds the result of `WireProtocol.probe`."""
 
 PROBE = "splitbrain.harness.running.run:Probe"
 """The workload of the run that probes. It is a reference and not an entry point, because users cannot choose it."""
@@ -55,41 +59,21 @@ class Servers:
         return next(named, None)
 
 
-class WireProtocol(Protocol):
+class WireProtocol:
     """A protocol, registered in the entry-point group `splitbrain.protocols`.
 
     The registered object is called with the options that follow its name in the `client` field of a target file. It
     raises `UsageError` for an invalid option.
     """
 
-    @property
-    def port(self) -> int:
-        """The usual port of the servers."""
-        ...
+    port: int
+    """The usual port of the servers."""
 
-    @property
-    def workloads(self) -> Sequence[str]:
-        """The workloads for which the protocol has clients, the most typical one first."""
-        ...
+    workloads: Sequence[str]
+    """The workloads for which the protocol has clients, the most typical one first."""
 
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
-        """What any correct server guarantees with these options, written like the `claims` of a target file."""
-        ...
-
-    async def prepare(self, workload: str, servers: Servers) -> None:
-        """Waits until the servers serve requests, and creates what the workload needs. Called before each load.
-
-        Raises `UsageError` if a setting or a server makes the test impossible, and `NodeError` on timeout.
-        """
-
-    def client(self, workload: str, servers: Servers, node: str) -> Client | SyncClient:
-        """Returns an unopened client for the workload, bound to `node`."""
-        ...
-
-
-class OfProtocol(PluginView):
-    """The optional attributes of a protocol."""
+    claims: Sequence[Mapping[str, Any]]
+    """What any correct server guarantees with these options, written like the `claims` of a target file."""
 
     large_values: Sequence[str] = ()
     """The workloads whose clients accept the payloads of `harness.history.operation`."""
@@ -110,6 +94,65 @@ class OfProtocol(PluginView):
     claim_basis: str = ""
     """The product and the settings from which `claims` follows."""
 
+    server_names: ClassVar[Sequence[str]] = ()
+    """Shell patterns by which `splitbrain new target --from` recognizes the servers.
+
+    Each is compared with the names of a service, of its program, and of its image without the registry, the owner and
+    the tag.
+    """
+
+    proxy_ports: ClassVar[Mapping[str, int]] = NO_ENTRIES
+    """Such patterns for poolers and proxies, each with its usual port for clients."""
+
+    may_evict: bool = False
+    """Whether the probe has found a server whose settings allow evictions."""
+
+    statement_forms: Sequence[Form] = ()
+    """See `Target.statement_forms`."""
+
+    vary: Callable[[Variation], None] | None = None
+    """See `Target.vary`."""
+
+    own_copies: Callable[[str, Servers], Copies | None] | None = None
+    """See `Target.own_copies`."""
+
+    probe: Callable[[Servers], Awaitable[Mapping[str, Any]]] | None = None
+    """Tries the forms of the requests, in a run of its own, and returns a JSON object with those that work.
+
+    The plan stores the result, and the protocol is created with it as the option `accepted`. Raises the same errors as
+    `prepare`.
+    """
+
+    @abstractmethod
+    def client(self, workload: str, servers: Servers, node: str) -> Client | SyncClient:
+        """Returns an unopened client for the workload, bound to `node`."""
+
+    def meet(self, workload: Workload) -> None:
+        """See `Target.meet`."""
+
+    async def prepare(self, workload: str, servers: Servers) -> None:
+        """Waits until the servers serve requests, and creates what the workload needs. Called before each load.
+
+        Raises `UsageError` if a setting or a server makes the test impossible, and `NodeError` on timeout.
+        """
+
+    async def primaries(self, servers: Servers) -> Sequence[str]:
+        """Returns the nodes that currently lead, or none if that is unknown. Must not wait long for silent nodes."""
+        return ()
+
+    def positions(self, servers: Servers) -> Mapping[str, AskPosition]:
+        """See `Target.positions`."""
+        return {}
+
+    async def eviction(self, servers: Servers) -> str | None:
+        """See `Target.eviction`. Called only if the servers `may_evict`."""
+        return ""
+
+    @staticmethod
+    def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
+        """Returns the options for the login that a compose service configures, or none if it configures no login."""
+        return {}
+
     @staticmethod
     def client_ports(node: ServiceSettings) -> Sequence[int] | None:
         """Returns the ports for clients that a node's software and settings suggest, the most likely first.
@@ -120,58 +163,8 @@ class OfProtocol(PluginView):
 
     @staticmethod
     def login_in_files(node: ServiceSettings) -> Mapping[str, Any]:
-        """Returns the options for the login in a server's mounted files. Those of `FindsLogin` take precedence."""
+        """Returns the options for the login in a server's mounted files. Those of `login_of` take precedence."""
         return {}
-
-
-@runtime_checkable
-class Probes(Protocol):
-    """A protocol whose servers differ in the requests that they accept."""
-
-    async def probe(self, servers: Servers) -> Mapping[str, Any]:
-        """Tries the forms of the requests, in a run of its own, and returns a JSON object with those that work.
-
-        The plan stores the result, and the protocol is created with it as the option `accepted`. Raises the same errors
-        as `WireProtocol.prepare`.
-        """
-        ...
-
-
-@runtime_checkable
-class FindsPrimaries(Protocol):
-    """A protocol whose servers report their roles."""
-
-    async def primaries(self, servers: Servers) -> Sequence[str]:
-        """Returns the nodes that currently lead, or none if that is unknown. Must not wait long for silent nodes."""
-        ...
-
-
-@runtime_checkable
-class FindsLogin(Protocol):
-    """The factory of a protocol whose servers' images take a login from well-known settings."""
-
-    def login_of(self, environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
-        """Returns the options for the login that a compose service configures, or none if it configures no login."""
-        ...
-
-
-@runtime_checkable
-class KnowsImages(Protocol):
-    """The factory of a protocol whose servers `splitbrain new target --from` recognizes by more than their port.
-
-    A name is a shell pattern. It is compared with the names of a service, of its program, and of its image without the
-    registry, the owner and the tag.
-    """
-
-    @property
-    def server_names(self) -> Sequence[str]:
-        """The names of the servers."""
-        ...
-
-    @property
-    def proxy_ports(self) -> Mapping[str, int]:
-        """The names of the poolers and proxies, each with its usual port for clients."""
-        ...
 
 
 # Events after which a deployment may lack acknowledged writes, although its vendor promises to keep them.
@@ -181,26 +174,3 @@ EXCUSES_WRITES = "excuses_writes"
 
 PERMITTED_LOSS = "permitted-loss"
 """The marker of such an event. Its value has the sentence `why`, and the earliest time of the event as `since_ns`."""
-
-
-@runtime_checkable
-class Evicts(Protocol):
-    """A target whose servers have settings that let them evict the clients' keys."""
-
-    async def eviction(self, cluster: Cluster) -> str | None:
-        """Returns a sentence if a server has evicted keys, "" if none has, and None if one did not answer."""
-        ...
-
-
-@runtime_checkable
-class ReportsEvictions(Protocol):
-    """A protocol whose servers count the keys that they evict."""
-
-    @property
-    def may_evict(self) -> bool:
-        """Whether the probe has found a server whose settings allow evictions."""
-        ...
-
-    async def eviction(self, servers: Servers) -> str | None:
-        """See `Evicts`."""
-        ...

@@ -6,9 +6,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any, Literal, Protocol, Self, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
+    from splitbrain.harness.contracts.target import Target
     from splitbrain.harness.node import Node
 
 
@@ -520,17 +521,7 @@ class LineService:
 Service = NodeService | CommandService | LineService
 
 
-class Deployable(Protocol):
-    """The attributes of a target that a cluster needs to start the target's nodes."""
-
-    @property
-    def name(self) -> str: ...
-
-    @property
-    def service(self) -> Service: ...
-
-
-def system_of(target: Deployable, nodes: Sequence[str]) -> System:
+def system_of(target: Target, nodes: Sequence[str]) -> System:
     """Returns the target's `System` for the given nodes. By default, all nodes have the same role and settings."""
     service = getattr(target, "service", None)
     return service.system(nodes) if isinstance(service, CommandService) else System.of_equals(nodes)
@@ -586,15 +577,6 @@ class DelaysLinks(Protocol):
 
     def delay_links(self, delays: Delays) -> None:
         """Delays the given links for the whole run. Packet faults add to these delays. Called before `create`."""
-        ...
-
-
-@runtime_checkable
-class FollowsLayout(Protocol):
-    """A target whose settings, such as timeouts, depend on the distances between its nodes."""
-
-    def for_layout(self, layout: Layout, chosen: Collection[str]) -> Self:
-        """Returns the target with settings that suit the layout. The options in `chosen` are the user's, and stay."""
         ...
 
 

@@ -1,22 +1,25 @@
 """The target interface: a system under test, its clients, its claims and its optional abilities."""
 
+import json
 import logging
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from abc import abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal, Protocol, Self, runtime_checkable
 
-from splitbrain.harness.contracts.client import Failed
+from splitbrain.harness.basics.plugins import NO_ENTRIES
+from splitbrain.harness.contracts.client import CLIENT_FIELD, Endpoint, Failed, SentRequest
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.system import PlacedCommand, Service
+from splitbrain.harness.contracts.system import Layout, PlacedCommand, Service
+from splitbrain.harness.history.events import Form, Variation
 from splitbrain.harness.history.faults import nemesis_ops
-from splitbrain.harness.history.operation import REPLICAS
+from splitbrain.harness.history.operation import REPLICAS, Operation
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.checker import Claim
     from splitbrain.harness.contracts.client import Client, SyncClient
-    from splitbrain.harness.contracts.protocol import Servers
     from splitbrain.harness.contracts.system import CommandService, Daemon
     from splitbrain.harness.contracts.workload import Workload
     from splitbrain.harness.history.history import History
@@ -53,13 +56,7 @@ class Replicated(Protocol):
         ...
 
 
-@runtime_checkable
-class ReportsReadiness(Protocol):
-    """A target that can tell when a restarted node is ready. Rolling restarts wait for that."""
-
-    async def node_ready(self, cluster: Cluster, node: str) -> None:
-        """Waits until the node serves requests. Must not change the system. May raise `NodeError` on timeout."""
-        ...
+type ReadReplica = Callable[[Cluster, str], Awaitable[Mapping[str, str] | None]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,33 +69,6 @@ class OperatorCommand:
 
     run: Callable[[Cluster, str], Awaitable[object]]
     on: str = ""
-
-
-@runtime_checkable
-class MeetsWorkload(Protocol):
-    """A target whose clients depend on the options of the workload."""
-
-    def meet(self, workload: Workload) -> None:
-        """Receives the workload before the run starts. Raises `Unsupported` if the target's clients cannot run the
-        workload."""
-        ...
-
-
-@runtime_checkable
-class WritesLogs(Protocol):
-    """A target whose programs write log files in addition to their standard output and error."""
-
-    log_files: Sequence[str]
-    """The paths of the log files, relative to each node's data directory."""
-
-
-@runtime_checkable
-class Built(Protocol):
-    """A target whose programs are built on this machine."""
-
-    def build(self) -> None:
-        """Builds any missing programs. Called before each run. Raises `ClusterError` or `Unsupported`."""
-        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,52 +120,218 @@ class Trial:
         }
 
 
-class Target(Protocol):
+class Target:
     """A system under test, registered in the entry-point group `splitbrain.targets`.
 
     The registered object is called with the options of the plan's `target` entry. `workloads` lists the workloads for
     which the target has clients. Comparisons use the first workload by default, so list the most typical workload
     first.
+
+    A method whose default is None is an ability that the harness tests for.
     """
 
     name: str
     claims: Sequence[Claim]
     workloads: Sequence[str]
 
-    @property
-    def service(self) -> Service:
-        """Returns the service that runs on each node."""
-        ...
+    service: Service
+    """The service that runs on each node."""
 
-    @property
-    def trials(self) -> Sequence[Trial]:
-        """Returns the default tests for `splitbrain selftest`. At least one claim must apply to each test."""
-        ...
+    trials: Sequence[Trial] = ()
+    """The default tests for `splitbrain selftest`. At least one claim must apply to each test."""
 
-    @property
-    def bugs(self) -> Sequence[Bug]:
-        """Returns the bugs that the option `bug` can plant in the target, if any."""
-        ...
+    bugs: Sequence[Bug] = ()
+    """The bugs that the option `bug` can plant in the target."""
 
-    @property
-    def membership(self) -> Membership | None:
-        """Returns the interface for membership changes, or None if the membership is fixed."""
-        ...
+    membership: Membership | None = None
+    """The interface for membership changes, or None if the membership is fixed."""
 
+    operator_commands: Mapping[str, OperatorCommand] = NO_ENTRIES
+
+    promotion: OperatorCommand | None = None
+    """The command that promotes a standby. A fault that waits for a failover runs it, by default on a standby."""
+
+    rejoin: Rejoin | None = None
+    """Makes the primary that `promotion` has replaced a standby. Without it, that node stays retired."""
+
+    standbys_follow: bool = True
+    """Whether the claims about replicas also cover a run with a promotion, which may leave standbys behind."""
+
+    nodes_needed: int | None = None
+    """The number of nodes, if it is fixed."""
+
+    node_names: Sequence[str] | None = None
+    """Fixed names, one for each of `nodes_needed`."""
+
+    standalone: bool = False
+    """Whether the target also works as a single node."""
+
+    may_be_single: bool = False
+    """Whether nothing says that the target has several nodes. If they share no data, a run is then inconclusive."""
+
+    is_database: bool = False
+    """Whether the target is a real database or message broker. A campaign then measures its failovers first."""
+
+    every_node_serves: bool = False
+    """Whether each node that has clients serves every operation on every key, unless a fault hinders it.
+
+    A run then requires that after the faults, and sends no probes before the load to find the nodes' roles.
+    """
+
+    infers_leader: bool = False
+    """Whether `primaries` guesses the leader from the messages between nodes. A pass then says so."""
+
+    unknown_leader: str = ""
+    """The latest answer in which `primaries` has found no node. A run that never knew its leader quotes it."""
+
+    reuse_disks: bool | None = None
+    """Whether a planned stop and a second start keep all effects of the setup, so that campaigns can skip it.
+
+    With False, every run has a first start. With None, a campaign tries whether the disks before the setup will do.
+    """
+
+    recovery_s: float | None = None
+    """The approximate time that the system needs to recover from a fault."""
+
+    max_delay_s: float | None = None
+    """The longest time for which a sweep may hold a message or stall a thread."""
+
+    variants: Sequence[Mapping[str, Any]] = ()
+    """Sets of target options under which the claims are the same. Campaigns test each."""
+
+    isolation: str | None = None
+    """The isolation level that the clients request, if they use transactions. Runs then report what they refute."""
+
+    isolation_levels: Sequence[str] = ()
+    """The values of the target's option `isolation` that a campaign covers, the strongest first."""
+
+    replica_nodes: Sequence[str] = ()
+    """The roles or nodes whose replicas are compared. By default, those that serve clients."""
+
+    large_values: Sequence[str] = ()
+    """The workloads whose clients accept the payloads of `harness.history.operation`."""
+
+    deletions: Sequence[str] = ()
+    """The workloads whose clients are known to delete a key at a `write` of null."""
+
+    claim_reasons: Sequence[str] = ()
+    """Sentences that say why the claims are weak, or what they assume. Every command that judges runs prints them."""
+
+    claim_basis: str = ""
+    """The product and the settings from which the claims follow. A run prints them if one of the claims fails."""
+
+    dropped_claims: Sequence[str] = ()
+    """The default claims that the target does not make."""
+
+    expected_exits: Sequence[str] = ()
+    """Regular expressions for the end of a log. An exit with such a log is not a crash."""
+
+    folder: Path | None = None
+    """A directory of this machine that simulated nodes must be able to read."""
+
+    log_files: Sequence[str] = ()
+    """The files in which the programs log besides their output, relative to each node's data directory."""
+
+    refutable_claims: Sequence[Claim] = ()
+    """Claims that hold, but cannot pass, because the system refuses too much of the default load.
+
+    They are checked only in a run that none of `claims` covers.
+    """
+
+    to_probe: Sequence[str] = ()
+    """The workloads that cannot run before the target's protocol has probed the servers."""
+
+    notebook: Notebook | None = None
+    """The file with what was learned about the system, if the target has yet to read it."""
+
+    may_have_commands: bool = False
+    """Whether the target can have test commands, even if `command_suite` is empty for the current workload."""
+
+    statement_forms: Sequence[Form] = ()
+    """The forms of statements that the servers accept, or all forms until the servers have been probed."""
+
+    vary: Callable[[Variation], None] | None = None
+    """Receives the forms that the clients of a run mix, before its servers start."""
+
+    replica: ReadReplica | None = None
+    """See `Replicated`."""
+
+    own_copies: Callable[[str, Cluster], Copies | None] | None = None
+    """Returns, for a workload, clients that are bound to each copy of the data. Sends no request.
+
+    The result is None if the servers are unknown, or if the workload's data cannot be read.
+    """
+
+    eviction: Callable[[Cluster], Awaitable[str | None]] | None = None
+    """Returns a sentence if a server has evicted keys, "" if none has, and None if one did not answer."""
+
+    upgraded: Callable[[], Target | None] | None = None
+    """Returns the target with the same nodes at the next version, or None if its description has no such version."""
+
+    @abstractmethod
     def client(self, workload: str, cluster: Cluster, node: str) -> Client | SyncClient:
         """Returns an unopened client for the workload, bound to `node`."""
-        ...
+
+    def for_layout(self, layout: Layout, chosen: Collection[str]) -> Self:
+        """Returns the target with timeouts that suit the layout. The options in `chosen` are the user's, and stay."""
+        return self
+
+    def meet(self, workload: Workload) -> None:
+        """Receives the workload before the run starts. Raises `Unsupported` if the clients cannot run it."""
+
+    def build(self) -> None:
+        """Builds any missing programs on this machine, before each run. Raises `ClusterError` or `Unsupported`."""
 
     async def ready(self, cluster: Cluster) -> None:
-        """Waits until the target serves requests, for example after a leader election. Raises `NodeError` on
-        timeout."""
+        """Waits until the target serves requests, as after a leader election. Raises `NodeError` on timeout."""
+
+    async def node_ready(self, cluster: Cluster, node: str) -> None:
+        """Waits until a restarted node serves requests, without changing the system. May raise `NodeError`."""
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
         """Returns the nodes that currently have a special role, such as leader.
 
         The result is empty if the target has no such role, or if the role's holders are unknown.
         """
-        ...
+        return ()
+
+    def positions(self, cluster: Cluster) -> Mapping[str, AskPosition]:
+        """Returns the question for each node that holds a copy, if those nodes are known. Sends no request."""
+        return {}
+
+    def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
+        """Returns readers that are each told about only one of the servers. A node may still pass their reads on."""
+        return None
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint | None:
+        """Returns the port and the login of a node, if the target chooses them."""
+        return None
+
+    def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
+        """Returns the test commands for `nodes`. Raises `UsageError` if a command cannot run on those nodes."""
+        return CommandSuite()
+
+    def announced_faults(self) -> Sequence[object]:
+        """Returns the nemeses that the test commands use, written as in a plan, so that the nodes are prepared."""
+        return ()
+
+    def caveats(self, nodes: Sequence[str]) -> list[str]:
+        """Returns notes for the verdict on what the current run leaves untested."""
+        return []
+
+    def guesses_client(self) -> bool:
+        """Returns whether the load is the default HTTP API, because the target's file describes no client."""
+        return False
+
+    def describes_requests(self, workload: str) -> bool:
+        """Returns whether the target's file describes the clients of a workload."""
+        return False
+
+    def sent_request(self, workload: str, op: Operation) -> SentRequest:
+        """Returns the request for an operation, for a message that blames it."""
+        key = "" if op.key is None else f" of key {op.key}"
+        value = "" if op.value is None else f" with the value {json.dumps(op.value)}"
+        return SentRequest(CLIENT_FIELD, f"{op.f}{key}{value}")
 
 
 # Reading each server's own copy of a workload's data, and asking a standby how much of its log it has received.
@@ -242,51 +378,6 @@ class Position:
 
 AskPosition = Callable[[], Awaitable[Position | None]]
 """Asks one server for its position. Returns None if the server does not answer, or does not say."""
-
-
-@runtime_checkable
-class HasCopies(Protocol):
-    """A target whose clients can be bound to each copy of the data."""
-
-    def own_copies(self, workload: str, cluster: Cluster) -> Copies | None:
-        """Returns None if the servers are unknown, or if the workload's data cannot be read. Sends no request."""
-        ...
-
-
-@runtime_checkable
-class ConfinesClients(Protocol):
-    """A target whose clients choose among the nodes that they are told about."""
-
-    def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
-        """Returns readers that are each told about only one of the servers. A node may still pass their reads on."""
-        ...
-
-
-@runtime_checkable
-class ReadsCopies(Protocol):
-    """A protocol whose clients can be bound to each copy of the data."""
-
-    def own_copies(self, workload: str, servers: Servers) -> Copies | None:
-        """See `HasCopies`."""
-        ...
-
-
-@runtime_checkable
-class HasPositions(Protocol):
-    """A target whose standbys can be asked what they have received."""
-
-    def positions(self, cluster: Cluster) -> Mapping[str, AskPosition]:
-        """Returns the question for each node that holds a copy, if those nodes are known. Sends no request."""
-        ...
-
-
-@runtime_checkable
-class AsksPositions(Protocol):
-    """A protocol whose standbys can be asked what they have received."""
-
-    def positions(self, servers: Servers) -> Mapping[str, AskPosition]:
-        """See `HasPositions`."""
-        ...
 
 
 def recorded_comparison(history: History) -> Mapping[str, Any] | None:
@@ -371,29 +462,11 @@ class CommandSuite:
 
 
 @runtime_checkable
-class HasCommandSuite(Protocol):
-    """A target with test commands."""
-
-    def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
-        """Returns the test commands for `nodes`. Raises `UsageError` if a command cannot run on those nodes."""
-        ...
-
-
-@runtime_checkable
 class CountsRequests(Protocol):
     """A network that sees the requests which commands send to other nodes."""
 
     async def requests(self) -> Sequence[tuple[str, int, int, int]]:
         """Returns `(node, age_ns, sent, served)` for each short period in which a node's commands sent requests."""
-        ...
-
-
-@runtime_checkable
-class HasCaveats(Protocol):
-    """A target that adds notes to the verdict."""
-
-    def caveats(self, nodes: Sequence[str]) -> list[str]:
-        """Returns notes on what the current run leaves untested."""
         ...
 
 
@@ -428,31 +501,6 @@ class Successor:
 
 
 @runtime_checkable
-class HasUpgrade(Protocol):
-    """A target whose description includes its next version."""
-
-    def upgraded(self) -> Target | None:
-        """Returns the target with the same nodes at the next version, or None if there is no such version."""
-        ...
-
-
-@runtime_checkable
-class Upgrades(Protocol):
-    """A nemesis that moves nodes between two versions. The cluster that it receives is a `SwitchesVersions`.
-
-    The next version is the target with the option `version` and with `packages`, if those are set, and otherwise the
-    one that the target describes.
-    """
-
-    version: str | None
-    packages: Sequence[Mapping[str, Any]]
-
-    def meet_successor(self, successor: Successor) -> None:
-        """Receives the next version once, before the run starts."""
-        ...
-
-
-@runtime_checkable
 class SwitchesVersions(Protocol):
     """A cluster whose nodes can run either of two versions."""
 
@@ -483,7 +531,7 @@ OUTDATED = "outdated"
 
 
 class Notebook(Protocol):
-    """The file with what was learned. A target that has yet to read it has the attribute `notebook`.
+    """The file with what was learned.
 
     `described` is the target's description as its plan has it, with references in place of secrets.
     """
@@ -505,8 +553,6 @@ def tell_once(text: str) -> None:
     if text:
         logging.getLogger("splitbrain").warning("%s", text)
 
-
-# The type of a target's optional attribute `rejoin`.
 
 Rejoin = Callable[[Cluster, str, str], Awaitable[object]]
 """Makes a retired primary a standby, given the cluster, that node and the new primary.

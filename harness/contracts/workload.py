@@ -2,16 +2,16 @@
 
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Generator, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol, TypeGuard, runtime_checkable
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, TypeGuard
 from weakref import WeakKeyDictionary
 
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UnknownName, UsageError
+from splitbrain.harness.basics.plugins import NO_ENTRIES
 from splitbrain.harness.contracts.cluster import Cluster, whole
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.history.operation import (
     CONSUME,
     NONE,
@@ -42,35 +42,95 @@ FINAL_CHECKERS = ("set-final", "total-queue", "cart", "counter-final", "lost_wri
 """The checkers of lost writes on which the claim `LOSS_WINDOW` can build."""
 
 
-class Workload(Protocol):
+class Workload:
     """A plugin that generates client operations, registered in the entry-point group `splitbrain.workloads`.
 
     The registered object is called with `concurrency` and the options of the plan's `workload` entry. Every workload
     accepts `rate`, in operations per second over all workers. Unknown or malformed options raise `UsageError`.
-
-    The optional method `effect_of(op)` says whether an invocation is a `read`, a `write`, a `consume` or `none` of
-    them. Outages, acknowledged writes and the waits for a failover depend on it.
     """
 
     name: ClassVar[str]
     model: ClassVar[str]
     """The data type that checkers assume for the history, such as `cas-register` or `list-append`."""
 
-    expectations: ClassVar[Sequence[str]]
+    expectations: ClassVar[Sequence[str]] = ()
     """The names of the checkers and invariants that can be used in claims about this workload."""
 
+    rate: float | None = None
+    """The operations per second over all workers, if the load has a steady rate."""
+
+    keys: int | None = None
+    """The value of the option `keys`. Campaigns and `shrink` try smaller ones."""
+
+    mix: Mapping[str, float] | None = None
+    """The value of the option `mix`, the share of each kind of operation. Campaigns vary it."""
+
+    keys_to_write: int = 0
+    """The number of keys that need a successful write. The plan's `extend` prolongs the load until they have one."""
+
+    finishes_every_client: bool = False
+    """Whether each client has its own work to finish. If not, a fixed load leaves the final reads to a few."""
+
+    blocking: ClassVar[Sequence[str]] = ()
+    """The operations that may wait for another client indefinitely, so that a key on which they hang is no failure."""
+
+    accepts_stand_ins: bool | None = None
+    """Whether temporary clients may continue the work of a blocked one. By default, they may unless an operation is
+    `blocking`: closing a client that holds a lock could release the lock unnoticed."""
+
+    stand_in_threads: int | None = None
+    """The number of threads, from the first, that get stand-ins; by default all. The others have another role, so a
+    node is blocked even while they are free."""
+
+    detects: ClassVar[Sequence[str]] = ()
+    """The symptoms that the workload detects well: `stale-reads`, `lost-writes` or `lost-updates`."""
+
+    revealing: ClassVar[Sequence[Mapping[str, Any]]] = ()
+    """Sets of workload options that expose defects which the defaults can hide. Campaigns test each."""
+
+    invariants: ClassVar[Mapping[str, str]] = NO_ENTRIES
+    """The checkers by which `compare` judges an application's consistency, each with its rule in words."""
+
+    asks_for: ClassVar[Mapping[str, str]] = NO_ENTRIES
+    """Maps each operation name to a plural noun, such as "orders". If the workload has flows, names are `flow/f`."""
+
+    flows: ClassVar[Sequence[str]] = ()
+    """The names of the groups of keys that can be checked separately."""
+
+    audit: Callable[[float], generators.Generator] | None = None
+    """Replaces `final` by operations that change the data. A wrong answer gets the given seconds to become right."""
+
+    @abstractmethod
     def generator(self) -> generators.Generator:
         """Returns the generator for the main phase of the run. The generator is endless, and the harness adds the time
         limit and the nemeses."""
-        ...
 
+    @abstractmethod
     def final(self) -> generators.Generator:
         """Returns the generator for the final reads. Every worker reads all data after the faults have been healed."""
-        ...
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         """Returns the options that this workload passes to a checker, such as `{"model": "cas-register"}`."""
-        ...
+        return {}
+
+    def effect_of(self, op: Operation) -> str | None:
+        """Says whether an invocation is a `read`, a `write`, a `consume` or `none`. None leaves it to the name.
+
+        Outages, acknowledged writes and the waits for a failover depend on it.
+        """
+        return None
+
+    def probe_keys(self) -> Sequence[Key]:
+        """Returns the keys that can be probed, the most important first. A probe without keys has `[None]`."""
+        return ()
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Yields the probe of one key. `fresh` supplies numbers that no other operation uses."""
+        raise NotImplementedError(f"workload {self.name} has keys to probe, but no probe")
+
+    def _ledger_of_conditions(self) -> Ledger | None:
+        """Returns a ledger that has seen no event, if a healthy system may refuse some operations."""
+        return None
 
 
 # Flows: groups of keys within one workload. Each flow is checked separately against its own guarantees.
@@ -94,20 +154,13 @@ _NAMES, _NAME_CHARS = 10, 40
 """How many flow names an error message may show, and how long each may be. The names come from an untrusted file."""
 
 
-@runtime_checkable
-class HasFlows(Protocol):
-    """A workload whose keys are divided into named groups (flows) that can be checked separately."""
-
-    flows: Sequence[str]
-
-
-def separate_flow(options: Mapping[str, Any], workload: Any) -> tuple[str | None, dict[str, Any]]:
+def separate_flow(options: Mapping[str, Any], workload: Workload) -> tuple[str | None, dict[str, Any]]:
     """Splits the `flow` option from a checker's options. Returns the flow (or None) and the remaining options."""
     left = dict(options)
     if FLOW_OPTION not in left:
         return None, left
     flow = left.pop(FLOW_OPTION)
-    has = workload.flows if isinstance(workload, HasFlows) else ()
+    has = workload.flows
     if flow not in has:
         raise UsageError(f"workload {workload.name} has no flow {flow!r}; available flows: {', '.join(has) or 'none'}")
     return flow, left
@@ -161,28 +214,15 @@ FIRST_FRESH = 2_000_000_001
 _DEFINING_THE_LOAD = ("generator", "operations", "draw", "load")
 
 
-@runtime_checkable
-class HasProbe(Protocol):
-    """A workload that supplies a probe."""
-
-    def probe_keys(self) -> Sequence[Key]:
-        """Returns the keys that can be probed, the most important first. A workload without keys returns `[None]`."""
-        ...
-
-    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
-        """Yields the probe of one key. `fresh` supplies numbers that no other operation uses."""
-        ...
-
-
-def probed(workload: object) -> HasProbe | None:
+def probed(workload: Workload) -> Workload | None:
     """Returns the workload if it has a probe, and otherwise None.
 
     A subclass that replaces the operations of its base class does not inherit the probe, which its clients and
     checkers may not understand.
     """
-    for owner in type(workload).__mro__:
+    for owner in workload.__class__.__mro__:
         if "probe" in vars(owner):
-            return workload if isinstance(workload, HasProbe) else None
+            return workload if workload.probe_keys() else None
         if any(name in vars(owner) for name in _DEFINING_THE_LOAD):
             break
     return None
@@ -229,15 +269,6 @@ class Ledger(ABC):
         """Returns whether the condition of a `conditional` operation may be false at this moment."""
 
 
-@runtime_checkable
-class HasConditions(Protocol):
-    """A workload whose operations a healthy system may refuse."""
-
-    def _ledger_of_conditions(self) -> Ledger:
-        """Returns a ledger that has seen no event."""
-        ...
-
-
 # What other code may know about a kind of load. It asks for these traits, never for the name of a workload.
 
 FORMER_NAMES = {"scenario": "commands"}
@@ -279,15 +310,12 @@ def traits_of(workload: object) -> type[LoadTraits]:
 _DECLARABLE = {effect.value: effect for effect in (READ, WRITE, CONSUME, NONE)}
 
 
-def effects_of(workload: object) -> EffectOf:
+def effects_of(workload: Workload) -> EffectOf:
     """Returns the function that asks a workload for an effect. It raises `UsageError` if the answer is invalid."""
-    declared = OfWorkload(workload).effect_of
-    if declared is None:
-        return effect_by_name
 
     def effect_of(op: Operation) -> DataEffect:
         try:
-            answer = declared(op)
+            answer = workload.effect_of(op)
         except Exception as problem:
             raise UsageError(f"{_call(workload, op)} raised {problem!r}") from problem
         if answer is None:
@@ -299,7 +327,7 @@ def effects_of(workload: object) -> EffectOf:
     return effect_of
 
 
-def effect_in_mix(workload: object, name: str) -> DataEffect:
+def effect_in_mix(workload: Workload, name: str) -> DataEffect:
     """Returns the effect of an entry of a workload's `mix`, which may name a step, and has no value to ask about."""
     if (usual := usual_effect(name)) is not UNKNOWN:
         return usual
@@ -309,8 +337,8 @@ def effect_in_mix(workload: object, name: str) -> DataEffect:
         return UNKNOWN
 
 
-def _call(workload: object, op: Operation) -> str:
-    return f"workload {getattr(workload, 'name', '')}: `effect_of` for the operation {op.f!r}"
+def _call(workload: Workload, op: Operation) -> str:
+    return f"workload {workload.name}: `effect_of` for the operation {op.f!r}"
 
 
 # The link between a fault that raises the load and the generator of fixed arrivals.

@@ -220,7 +220,7 @@ def _disk_query(experiment: Experiment, history: History, anomalies: Sequence[An
         return None
     first = anomalies[:ANOMALIES_MAX]
     end_ns = max((moment_ns(history, anomaly) for anomaly in first), default=history.column("time")[-1])
-    log_files = getattr(experiment.target, "log_files", ())
+    log_files = experiment.target.log_files
     return DiskQuery(end_ns + _AFTER_NS, sought_values(history, first), experiment.plan.value_size or 0, log_files)
 
 

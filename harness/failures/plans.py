@@ -180,7 +180,7 @@ class FailingRun:
 
 def keys_of(plan: Plan) -> int | None:
     """Returns the number of keys of a plan's workload, if it has one."""
-    keys = getattr(resolve(plan).workload, "keys", None)
+    keys = resolve(plan).workload.keys
     return keys if isinstance(keys, int) else None
 
 
@@ -259,7 +259,7 @@ def with_extension(plan: Plan) -> Plan:
 
 def with_busier_load(plan: Plan) -> Plan | None:
     """Returns a plan with more requests a second, so that more meet a short window, or None if it has no rate."""
-    rate = getattr(resolve(plan).workload, "rate", None)
+    rate = resolve(plan).workload.rate
     if not isinstance(rate, int | float) or not rate:
         return None
     workload = plan.workload.model_copy(update={"options": {**plan.workload.options, "rate": rate * _REPEATS}})

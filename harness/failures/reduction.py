@@ -28,7 +28,6 @@ from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import SPLITS, STALLS
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.documents.run import Cause, Delay, FailingShare, Standing, Trial
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.cause import (
@@ -540,7 +539,7 @@ def wait_longer(reduction: StoredReduction) -> None:
         return
     target = resolve(plan).target
     allowed_s = time_to_recover_s(plan, target)
-    if OfTarget(target).recovery_s or not 0 < allowed_s <= min(waited_s, _LONG_WAIT_S / 2):
+    if target.recovery_s or not 0 < allowed_s <= min(waited_s, _LONG_WAIT_S / 2):
         return
     attempt = _replay(reduction, longer)
     # A replay that passes without a long wait has taken another course.

@@ -8,7 +8,6 @@ from typing import Any
 
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SyncClient
 from splitbrain.harness.contracts.cluster import Cluster, Connection
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.workload import effects_of
 from splitbrain.harness.faults.injector import InForce
 from splitbrain.harness.faults.primaries import PrimaryWatch
@@ -16,7 +15,7 @@ from splitbrain.harness.faults.promotion import Operator
 from splitbrain.harness.generators.protocol import NEVER, Answer, Context, Generator, Pending, node
 from splitbrain.harness.history.answers import is_refused_cas
 from splitbrain.harness.history.faults import STARTING, Status, description_of, family_of
-from splitbrain.harness.history.operation import READ, WRITE, EffectOf, OfClient, Operation, Type
+from splitbrain.harness.history.operation import READ, WRITE, EffectOf, Operation, Type, state_of
 from splitbrain.harness.interpreter.clients import ClusterView
 from splitbrain.harness.interpreter.journal import Journal, Spawn
 from splitbrain.harness.interpreter.workers import Perform, asynchronous, describe_error
@@ -154,7 +153,7 @@ class Takeovers:
                 self._note_restarts(op, done)
             else:
                 await self._operator.after_heal(fault)
-                if not self._in_force.faults and OfTarget(self._experiment.target).promotion:
+                if not self._in_force.faults and self._experiment.target.promotion:
                     self._spawn(self._stand_by(self._in_force.changes))
             await self._hold_scheduled_fault()
             return done
@@ -207,7 +206,7 @@ class Takeovers:
         self._waits[fault] = self._spawn(self._wait(fault, hit, self._journal.now(), self.watch.takeovers))
 
     async def _wait(self, fault: str, hit: Collection[str], began_ns: int, takeovers: int) -> None:
-        is_reported, promotion = bool(self.watch.primaries), OfTarget(self._experiment.target).promotion
+        is_reported, promotion = bool(self.watch.primaries), self._experiment.target.promotion
         limit_s = failover_wait_s(self._experiment.plan, self._experiment.target)
         primaries = list(self._primaries())  # their writes are about to fail
         details: dict[str, str] = {}
@@ -402,16 +401,16 @@ class Reconnecting:
 
     @property
     def _named_server(self) -> str | None:
-        server = OfClient(self._client).server
+        server = state_of(self._client).server
         return server if server in self._in_force.nodes else None
 
     @property
     def timeout_details(self) -> Mapping[str, Any]:
-        return OfClient(self._client).timeout_details
+        return state_of(self._client).timeout_details
 
     @property
     def partial_completion(self) -> Operation | None:
-        return OfClient(self._client).partial_completion
+        return state_of(self._client).partial_completion
 
     async def open(self) -> None:
         self._home, self._takeovers = self._in_force.stand_in_for(self._node), self._watch.takeovers

@@ -17,7 +17,7 @@ from typing import Any
 from splitbrain.harness.basics.errors import HarnessError
 from splitbrain.harness.contracts.abilities import Signal
 from splitbrain.harness.contracts.cluster import PACKETS, Cluster
-from splitbrain.harness.contracts.nemesis import ONE_PRIMARY, PRIMARIES, ChoosesLate, FaultImpact, Nemesis
+from splitbrain.harness.contracts.nemesis import ONE_PRIMARY, PRIMARIES, FaultImpact, Nemesis
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.faults.schedules import board_of
 from splitbrain.harness.faults.timing import Scene, timing_of
@@ -329,8 +329,7 @@ class FaultInjector:
         aim = await timing_of(draw.get("when")).wait(self._scene, draw)
         if draw.get("targets") == ONE_PRIMARY:
             draw[PRIMARIES] = [await self._one_primary(draw)]
-        if isinstance(self.nemesis, ChoosesLate):
-            draw |= await self.nemesis.choose(self._cluster, draw)
+        draw |= await self.nemesis.choose(self._cluster, draw)
         fault = Fault(value["fault"], self.nemesis.family, draw)
         toll = self.nemesis.toll(self._account.nodes, draw)
         if why := await self._account.enter(fault.id, toll, since):

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.harness.contracts.abilities import probing
 from splitbrain.harness.contracts.cluster import Cluster, Shape, SupervisedCluster
 from splitbrain.harness.contracts.nemesis import LED, is_led
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.faults.injector import FaultInjector, InForce
 from splitbrain.harness.faults.schedules import draw_of
@@ -96,7 +95,7 @@ class PrimaryWatch:
         self._experiment = experiment
         self._cluster = cluster
         self._succession = Succession(in_force)
-        self._is_on = len(cluster.nodes) > 1 and not OfTarget(experiment.target).infers_leader
+        self._is_on = len(cluster.nodes) > 1 and not experiment.target.infers_leader
         self._asks_under_load = not isinstance(cluster, SupervisedCluster) or not _has_only_short_faults(experiment)
         self._asking: asyncio.Task[None] | None = None
         self._journal: Journal
@@ -131,7 +130,7 @@ class PrimaryWatch:
         self._journal, self._spawn = journal, spawn
 
     async def follow_phase(self, phase: object) -> None:
-        if phase == "load" and self._is_on and OfTarget(self._experiment.target).promotion:
+        if phase == "load" and self._is_on and self._experiment.target.promotion:
             self._asking = self._spawn(self.ask())  # an operator must know the primary, however short the faults are
         elif phase == "load" and not _first_fault_asks(self._experiment):
             self.ask_aside()
@@ -141,7 +140,7 @@ class PrimaryWatch:
             if self.primaries:  # a first report would say nothing about the run
                 await self.ask()
             self._is_on = False
-            if not self._has_report and (answer := OfTarget(self._experiment.target).unknown_leader):
+            if not self._has_report and (answer := self._experiment.target.unknown_leader):
                 self._journal.mark(NO_LEADER, {"answer": answer[:_ANSWER_CHARS_MAX]})
 
     def note(self, claimants: Sequence[str]) -> None:
@@ -246,7 +245,7 @@ class KnownLeaders:
         leaders = await (self._inferred() if self._inferred else self._target.primaries(self._cluster))
         if leaders:
             is_inferred = self._inferred is not None and not self._inferred.is_reported
-            self.doubt = INFERRED if is_inferred or OfTarget(self._target).infers_leader else ""
+            self.doubt = INFERRED if is_inferred or self._target.infers_leader else ""
             if not self.doubt:
                 self._watch.note(leaders)
         return leaders

@@ -14,9 +14,8 @@ from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import RETIRED, Cluster, held_nodes
 from splitbrain.harness.contracts.nemesis import LED
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.protocol import PERMITTED_LOSS
-from splitbrain.harness.contracts.target import AskPosition, HasPositions, OperatorCommand, Position, Rejoin
+from splitbrain.harness.contracts.target import AskPosition, OperatorCommand, Position, Rejoin
 from splitbrain.harness.faults.injector import InForce
 from splitbrain.harness.faults.primaries import PrimaryWatch
 from splitbrain.harness.history.history import History
@@ -78,7 +77,7 @@ async def catch_up(experiment: Experiment, cluster: Cluster, node: str, limit_s:
 
 
 def _questions(experiment: Experiment, cluster: Cluster) -> Mapping[str, AskPosition]:
-    return experiment.target.positions(cluster) if isinstance(experiment.target, HasPositions) else {}
+    return experiment.target.positions(cluster)
 
 
 async def _received(questions: Mapping[str, AskPosition], timeout_s: float) -> dict[str, int]:
@@ -166,7 +165,7 @@ class Operator:
     ) -> None:
         self._experiment = experiment
         self._system = experiment.system
-        self._target = OfTarget(experiment.target)
+        self._target = experiment.target
         self._watch = watch
         self._cluster = cluster
         self._in_force = in_force

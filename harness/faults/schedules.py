@@ -15,7 +15,6 @@ from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.contracts.abilities import AIMED_FAULTS
 from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.nemesis import IN_ORDER, Nemesis, opening_draw
-from splitbrain.harness.contracts.optional_attributes import OfNemesis
 from splitbrain.harness.generators import nemesis as on_nemesis
 from splitbrain.harness.generators import protocol
 from splitbrain.harness.generators.protocol import PENDING, Answer, Context, Generator, Pending
@@ -350,10 +349,10 @@ def _fault(nemesis: Nemesis, streams: Streams, number: int) -> tuple[float, floa
     interval_ns = max(round(nemesis.interval_s * 1e9), 10)
     pause_ns = interval_ns // 2 + random.randrange(interval_ns)
     hold_ns = interval_ns // 2 + random.randrange(interval_ns)
-    if mean_s := getattr(nemesis, "mean_duration_s", None):  # see `harness.plans.nemesis_options`
+    if mean_s := nemesis.mean_duration_s:
         hold_ns = round(mean_s * 1e9 * hold_ns / interval_ns)
-    if draw_numbered := getattr(nemesis, "draw_numbered", None):  # see `harness.plans.nemesis_options`
-        draw = draw_numbered(random, number)
+    if nemesis.draw_numbered:
+        draw = nemesis.draw_numbered(random, number)
     else:
         draw = opening_draw(nemesis, random) if number == 1 else nemesis.draw(random)
     pause_ns = pause_ns * 2 // 5 if number == 1 else pause_ns
@@ -466,7 +465,7 @@ def in_order(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), pat
     """
 
     def steps_of(count: int) -> Sequence[Step]:
-        if count == OfNemesis(nemesis).faults_max:
+        if count == nemesis.faults_max:
             return ()
         number, interval_s = count + 1, nemesis.interval_s
         random = streams.stream(f"in-order/{nemesis.family}/{number}")

@@ -27,8 +27,7 @@ from splitbrain.harness.contracts.aimed_faults import (
     triggers_of,
 )
 from splitbrain.harness.contracts.cluster import Cluster, Processes
-from splitbrain.harness.contracts.nemesis import ChoosesLate, FaultImpact, Nemesis
-from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.nemesis import FaultImpact, Nemesis
 from splitbrain.harness.contracts.system import System, own_volumes
 from splitbrain.harness.contracts.workload import effects_of
 from splitbrain.harness.faults.injector import FaultInjector, InForce
@@ -218,7 +217,7 @@ class SweepInjector(HitInjector):
         """Asks the nemesis for an order, and adds its times. A sweep ends before an extension of the load."""
         plan, time = self._experiment.plan, order.time
         draw = {**order.draw, "lasts_s": time.lasts} if time else order.draw
-        aim: Aim = (await cast(ChoosesLate, self.nemesis).choose(self._cluster, draw))["aim"]
+        aim: Aim = (await self.nemesis.choose(self._cluster, draw))["aim"]
         order.is_single = aim.repetition is None
         if time:
             end_s = plan.time + plan.extend if order.is_single else min(time.at + time.lasts, max(plan.time, time.at))
@@ -396,7 +395,7 @@ class TriggerInjector(HitInjector):
         try:
             return await super()._stop(id)
         finally:
-            plan, target = self._experiment.plan, OfTarget(self._experiment.target)
+            plan, target = self._experiment.plan, self._experiment.target
             patience_s = max(_PATIENCE_S, plan.await_recovery, target.recovery_s or 0) * 2**self._vain_waits
             self._recovery = _Recovery(began_ns, self._simulator.time_ns() + round(patience_s * NS))
 
@@ -410,7 +409,7 @@ class TriggerInjector(HitInjector):
     async def _trigger_of(self, order: Order) -> Trigger:
         """Asks the nemesis for an order, and adds its times. A sweep ends before an extension of the load."""
         plan, family = self._experiment.plan, self.nemesis.family
-        trigger: Trigger = (await cast(ChoosesLate, self.nemesis).choose(self._cluster, order.draw))["aim"]
+        trigger: Trigger = (await self.nemesis.choose(self._cluster, order.draw))["aim"]
         if order.time:
             # With `await_recovery`, nemeses take turns in the extension, and a node would be held until this one's.
             end_s = plan.time if plan.await_recovery else plan.time + plan.extend

@@ -11,8 +11,6 @@ from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.text import is_same_name, name_list
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.nemesis import TooFewNodes
-from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.target import HasCommandSuite
 from splitbrain.harness.contracts.workload import traits_of
 from splitbrain.harness.history.events import EXIT_CODES, HEALTHY, NO_CRASH, WORKS_AGAIN
 from splitbrain.harness.history.faults import covered_families, covers
@@ -140,7 +138,7 @@ def _selected(claim: Claim, workload: PluginSpec, faults: Sequence[PluginSpec]) 
 
 def _of_every_system(calm: Experiment, own: Sequence[Claim], faults: Sequence[PluginSpec]) -> list[Selected]:
     """Returns the claims that need no promise. They get only the first workload, so that a crash fails one case."""
-    workload, target = calm.plan.workload, OfTarget(calm.target)
+    workload, target = calm.plan.workload, calm.target
     expectations: dict[str, Any] = {NO_CRASH: NO_CRASH}
     if target.expected_exits:
         expectations[NO_CRASH] = {NO_CRASH: {"expected": list(target.expected_exits)}}
@@ -159,8 +157,6 @@ def _of_every_system(calm: Experiment, own: Sequence[Claim], faults: Sequence[Pl
 
 
 def _has_final_commands(calm: Experiment) -> bool:
-    if not isinstance(calm.target, HasCommandSuite):
-        return False
     return any(command.kind == "check" for command in calm.target.command_suite(calm.plan.node_names).commands)
 
 

@@ -19,7 +19,6 @@ from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.history.events import ASSERTIONS, NO_CRASH
 
 if TYPE_CHECKING:
@@ -54,7 +53,7 @@ def stated_in(cases: Iterable[Case]) -> dict[str, Stated]:
 
 def no_crash_of(experiment: Experiment) -> Expectation | None:
     """Returns `no-crash` with the exceptions that a target makes, or None if the target drops that claim."""
-    target = OfTarget(experiment.target)
+    target = experiment.target
     if NO_CRASH in target.dropped_claims:
         return None
     usual = {NO_CRASH: {"expected": list(target.expected_exits)}} if target.expected_exits else NO_CRASH

@@ -319,7 +319,7 @@ def cheaper_plan(stated: Stated) -> Plan | None:
     plan = stated.plan
     if not (stated.fixes_faults or stated.paced or stated.expect.measures_time or "time" in stated.fields):
         return plan.model_copy(update={"time": plan.time * _TIME_SHARE})
-    rate = getattr(make("workloads", plan.workload, concurrency=plan.concurrency), "rate", None)
+    rate = make("workloads", plan.workload, concurrency=plan.concurrency).rate
     if not rate or "time" in stated.fields:  # a claim that states its time is usually short already
         return None
     workload = PluginSpec(name=plan.workload.name, options={**plan.workload.options, "rate": rate * _RATE_SHARE})

@@ -107,7 +107,7 @@ class Search:
         plan = self._stated.plan
         if "rate" not in plan.workload.options:
             return 0
-        return getattr(make("workloads", plan.workload, concurrency=plan.concurrency), "rate", 0)
+        return make("workloads", plan.workload, concurrency=plan.concurrency).rate or 0
 
     def can_choose(self, seed: int) -> bool:
         """Returns whether the runs have ended on which the plan for a seed depends."""

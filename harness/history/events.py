@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, get_args, runtime_checkable
+from typing import TYPE_CHECKING, Any, Final, Literal, get_args
 
 from splitbrain.harness.history import migrations
 from splitbrain.harness.history.faults import nemesis_ops
@@ -266,16 +266,3 @@ class Variation:
     timeout_s: float
     sent: dict[int, list[str]] = field(default_factory=dict)
     """The statements of each operation, by the index of its invocation."""
-
-
-@runtime_checkable
-class VariesStatements(Protocol):
-    """A target or protocol whose clients can send an operation in several forms."""
-
-    @property
-    def statement_forms(self) -> Sequence[Form]:
-        """The forms that the servers accept, or all forms until the servers have been probed."""
-        ...
-
-    def vary(self, variation: Variation) -> None:
-        """Called before the servers of a run start."""

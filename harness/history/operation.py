@@ -20,7 +20,7 @@ from hashlib import shake_128
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from splitbrain.harness.basics.plugins import PluginView
+from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.basics.text import common_prefix_length
 
 if TYPE_CHECKING:
@@ -238,7 +238,7 @@ UNACKNOWLEDGED = "unacknowledged"
 """The field of an indeterminate dequeue's error that is true if the broker must deliver the message again."""
 
 
-class OfClient(PluginView):
+class ClientState:
     """The optional attributes of a client."""
 
     server: str | None = None
@@ -250,6 +250,10 @@ class OfClient(PluginView):
     partial_completion: Operation | None = None
     """Its latest invocation, with a `value` that holds what the client has learned so far. The history records that
     value if the operation fails, is indeterminate or times out. Only for asynchronous clients."""
+
+
+def state_of(client: object) -> ClientState:
+    return adapted(client, ClientState)
 
 
 def rows_with_error(history: History, field: str, matches: Callable[[Mapping[str, Any]], bool]) -> list[int]:

@@ -18,7 +18,7 @@ from splitbrain.harness import native
 from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Result
-from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.documents.reading import instance
 from splitbrain.harness.documents.run import Seen
 from splitbrain.harness.history.history import History
@@ -129,9 +129,9 @@ def notable_anomalies(anomalies: Iterable[str], refuted: int) -> list[str]:
     return sorted(name for name in set(anomalies) if is_serializable or not name.endswith(_ORDERS))
 
 
-def requested_by(target: object) -> str | None:
+def requested_by(target: Target) -> str | None:
     """Returns the isolation level that a target's clients request, if they use transactions."""
-    level = OfTarget(target).isolation
+    level = target.isolation
     return "-".join(level.lower().split()) if isinstance(level, str) and level else None
 
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 from math import inf
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Loss, Result, checker_attributes
 from splitbrain.harness.contracts.workload import FLOW_OPTION
 from splitbrain.harness.history.answers import client_answers, is_refused_cas
 from splitbrain.harness.history.events import PROBING, markers
@@ -39,38 +39,6 @@ LOST_WRITES = "lost_writes"
 OVERWRITTEN = "a later write to a register can hide a lost one"
 
 
-@dataclass(frozen=True, slots=True)
-class Loss:
-    """The lost writes of a history.
-
-    Attributes:
-        count: Their number, or None if it was not measured.
-        why: The reason why there is no count, or why more may have been lost. Empty if the count is exact.
-        events: The indices of their invocations, as far as they are known.
-        example: The proof of one loss.
-        may_be_late: Whether nothing but a wait can show that the missing writes will not appear yet.
-        partly_seen: The number of further writes that some copies have, and others lack.
-    """
-
-    count: int | None
-    why: str = ""
-    events: frozenset[int] = frozenset()
-    example: Anomaly | None = None
-    may_be_late: bool = False
-    partly_seen: int = 0
-
-    @property
-    def is_exact(self) -> bool:
-        return self.count is not None and not self.why
-
-
-@runtime_checkable
-class _FindsLosses(Protocol):
-    """A checker that finds every lost write. Of any other that measures losses, only the result is known."""
-
-    def _losses(self, history: History, budget: Budget) -> Loss: ...
-
-
 def loss_checkers(workload: Workload) -> list[str]:
     """Returns the checker that measures the losses of each flow of a workload."""
     installed = plugins.names("checkers")
@@ -78,7 +46,7 @@ def loss_checkers(workload: Workload) -> list[str]:
     for name in workload.expectations:
         if name not in installed:
             continue
-        if isinstance(plugins.load("checkers", name), _FindsLosses) or statistic_of(name, LOST_WRITES):
+        if checker_attributes(name)._losses or statistic_of(name, LOST_WRITES):
             of_flows.setdefault(workload.checker_options(name).get(FLOW_OPTION), name)
     return list(of_flows.values())
 
@@ -145,7 +113,7 @@ def _found_by(name: str, checks: Checks) -> Loss:
     checker, whole = checks.prepared(name)
     history = of_survivors(whole)
     try:
-        if isinstance(checker, _FindsLosses):
+        if checker._losses:
             return checker._losses(history, checks.budget)
         result = checks.result(name) if history is whole else checker.check(history, budget=checks.budget)
     except HistoryError as problem:

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Result
+from splitbrain.harness.contracts.checker import Anomaly, Loss, Result
 from splitbrain.harness.contracts.target import detached_nodes
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.impact.figures import Impact, RefusedClients
-from splitbrain.harness.impact.losses import Loss, loss_duration_s, loss_of, recorded_rivals, rivals_seen_by_clients
+from splitbrain.harness.impact.losses import loss_duration_s, loss_of, recorded_rivals, rivals_seen_by_clients
 from splitbrain.harness.impact.models import CONVERGES, Ladder, agreement_of, only_tried
 from splitbrain.harness.impact.outage import Outage, longest_outage, outages, refused_clients, why_unmeasurable
 from splitbrain.harness.impact.writes import Write, has_restart_since, why_writes_are_unknown, writes_of

@@ -8,14 +8,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Result
+from splitbrain.harness.contracts.checker import Loss, Result
 from splitbrain.harness.contracts.target import recorded_comparison
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.events import arrival_keys, markers
 from splitbrain.harness.history.faults import fault_spans, load_end_ns
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import READ, WRITE, Type
-from splitbrain.harness.impact.losses import Loss, answered_final_reads, loss_checkers
+from splitbrain.harness.impact.losses import answered_final_reads, loss_checkers
 from splitbrain.harness.impact.writes import final_reads
 from splitbrain.harness.verdicts import recovery
 from splitbrain.harness.verdicts.judge import Checks

@@ -10,10 +10,10 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, Loss
 from splitbrain.harness.history.faults import STOPPING, Effect, FaultSpan, Status, fault_spans, load_end_ns
 from splitbrain.harness.impact.figures import SIDES, RefusedClients, seconds_in_words
-from splitbrain.harness.impact.losses import Loss, recorded_rivals
+from splitbrain.harness.impact.losses import recorded_rivals
 from splitbrain.harness.impact.shards import (
     Demand,
     Stretch,

@@ -14,16 +14,16 @@ from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_files import StatementsLine
 from splitbrain.harness.history import operation
 from splitbrain.harness.history.answers import EFFECT
-from splitbrain.harness.history.events import STAND_INS, STATEMENTS, Variation, VariesStatements
+from splitbrain.harness.history.events import STAND_INS, STATEMENTS, Variation
 from splitbrain.harness.history.operation import (
     WRITE,
     DataEffect,
     EffectOf,
-    OfClient,
     Operation,
     Type,
     are_steps,
     effect_by_name,
+    state_of,
     usual_effect,
     writing_steps,
 )
@@ -246,11 +246,11 @@ class PayloadClient:
 
     @property
     def server(self) -> str | None:
-        return OfClient(self._client).server
+        return state_of(self._client).server
 
     @property
     def timeout_details(self) -> Mapping[str, Any]:
-        return OfClient(self._client).timeout_details
+        return state_of(self._client).timeout_details
 
     async def open(self) -> None:
         await self._client.open()
@@ -308,7 +308,7 @@ SentStatements = Mapping[int, Sequence[str]]
 def recording_statements(experiment: Experiment, folder: RunFolder) -> Iterator[None]:
     """Gives a target the run's forms, and stores its statements at the end. Raises `RecordingError`."""
     plan, target = experiment.plan, experiment.target
-    if not isinstance(target, VariesStatements):
+    if target.vary is None:
         yield
         return
     variation = Variation(forms_of(plan, target), experiment.load_streams.stream(STATEMENTS), plan.timeout)

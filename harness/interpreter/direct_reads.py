@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.target import Copies, HasCopies, OnAnotherShard, Replicated
+from splitbrain.harness.contracts.target import Copies, OnAnotherShard
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import READ, Operation, Type, effect_by_name
 from splitbrain.harness.interpreter.clients import PayloadClient
@@ -79,7 +79,7 @@ async def read_copy(make: Callable[[], Client], reads: Reads, timeout_s: float) 
 def copies_of(experiment: Experiment, cluster: Cluster) -> Copies | None:
     """Returns the copies that a run compares in this way. A single server has nothing to be compared with."""
     target, plan = experiment.target, experiment.plan
-    if isinstance(target, Replicated) or not isinstance(target, HasCopies):
+    if target.replica is not None or target.own_copies is None:
         return None
     copies = target.own_copies(plan.workload.name, cluster) if experiment.load.has_clients else None
     has_others = copies and len({*copies.readers, *copies.unread, *experiment.system.serving}) > 1

@@ -16,7 +16,7 @@ from typing import Any, Protocol, cast
 from splitbrain.harness.basics.errors import HarnessError, Unsupported
 from splitbrain.harness.clusters.sim.loop import VirtualLoop
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SyncClient
-from splitbrain.harness.history.operation import OfClient, Operation, Type
+from splitbrain.harness.history.operation import Operation, Type, state_of
 
 # Tracks background tasks that may never finish: retired workers, and clients that are being closed.
 #
@@ -289,15 +289,15 @@ class ClientWorker(Worker):
 
     @property
     def server(self) -> str | None:
-        return getattr(self._client, "server", None)  # `OfClient` would cost as much as the rest of a completion
+        return getattr(self._client, "server", None)  # `state_of` would cost as much as the rest of a completion
 
     def timed_out(self, after_ms: float) -> tuple[Type, Any]:
         if self._client is None:  # still opening: nothing was sent
             return _FAIL, {"type": "no-client", "class": "TimeoutError", "message": f"not open after {after_ms} ms"}
-        return _INFO, {"type": "timeout", "after_ms": after_ms, **OfClient(self._client).timeout_details}
+        return _INFO, {"type": "timeout", "after_ms": after_ms, **state_of(self._client).timeout_details}
 
     def value_so_far(self, op: Operation) -> Any:
-        partial = OfClient(self._client).partial_completion
+        partial = state_of(self._client).partial_completion
         return partial.value if isinstance(partial, Operation) and partial.index == op.index else op.value
 
     async def _perform(self) -> None:
@@ -454,7 +454,7 @@ class ThreadedClient:
 
     @property
     def server(self) -> str | None:
-        return OfClient(self._client).server
+        return state_of(self._client).server
 
     async def open(self) -> None:
         """Starts the thread and opens the client. If this call is cancelled, the client is closed again."""

@@ -8,16 +8,16 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 
 from splitbrain.harness.basics import invocation
 from splitbrain.harness.basics.errors import HarnessError, HistoryError, UsageError
 from splitbrain.harness.contracts.client import Client
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
-from splitbrain.harness.contracts.target import LEARN, ConfinesClients, Notebook
+from splitbrain.harness.contracts.target import LEARN, Notebook
 from splitbrain.harness.contracts.workload import (
     CLOSE_CLIENTS,
     NEW_CLIENTS,
+    Workload,
     demand_on,
     effects_of,
     ends_with_new_clients,
@@ -29,7 +29,7 @@ from splitbrain.harness.generators import Context, Generator, clients, nemesis, 
 from splitbrain.harness.generators.protocol import Liftable
 from splitbrain.harness.history.events import PROBE_TIMEOUT_S, STAND_INS
 from splitbrain.harness.history.history import History
-from splitbrain.harness.history.operation import OfClient, Operation, Type
+from splitbrain.harness.history.operation import Operation, Type, state_of
 from splitbrain.harness.impact.losses import EXAMINATION, answered_final_reads, survivors
 from splitbrain.harness.interpreter.clients import StandIns
 from splitbrain.harness.interpreter.direct_reads import copies_of, node_of, readers_of, stored_key
@@ -68,7 +68,7 @@ def load_class(workload: object) -> type[Load]:
     return traits if issubclass(traits, Load) else ClientLoad
 
 
-def _accepts_stand_ins(workload: OfWorkload) -> bool:
+def _accepts_stand_ins(workload: Workload) -> bool:
     if workload.accepts_stand_ins is None:
         return not workload.blocking
     return workload.accepts_stand_ins
@@ -86,12 +86,12 @@ class ClientLoad(Load):
         self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
         self._survivor = SurvivingPrimary(stage)
         self._rehearsal = rehearsal.Rehearsal.of(experiment)
-        if experiment.plan.arrivals in ("sustained", "racing") and _accepts_stand_ins(OfWorkload(experiment.workload)):
+        if experiment.plan.arrivals in ("sustained", "racing") and _accepts_stand_ins(experiment.workload):
             self.stand_ins = StandIns(
                 concurrency=experiment.plan.concurrency,
                 nodes=len(experiment.system.serving),
                 timeout_ns=round(experiment.plan.timeout * 1e9),
-                threads=OfWorkload(experiment.workload).stand_in_threads,
+                threads=experiment.workload.stand_in_threads,
                 effect_of=effects_of(experiment.workload),
             )
 
@@ -152,7 +152,7 @@ class ClientLoad(Load):
         plan, workload = self._experiment.plan, self._experiment.workload
         if ends_with_new_clients(workload):
             return clients(workload._final_after(History(self._recorder.history())))
-        if plan.arrivals != "fixed" or OfWorkload(workload).finishes_every_client:
+        if plan.arrivals != "fixed" or workload.finishes_every_client:
             return clients(workload.final())
         readers = _FINAL_READERS_PER_NODE * len(self._experiment.system.serving)
         return clients(on(range(readers), workload.final()))
@@ -167,13 +167,6 @@ _LOOK_S = 1.0
 
 _SETTING, _LEARNED = "api", "learned"
 """The place in the description of a target that holds what was learned."""
-
-
-@runtime_checkable
-class _Audits(Protocol):
-    def audit(self, settling_s: float) -> Generator:
-        """Returns the final operations, in which a wrong answer gets `settling_s` to become right."""
-        ...
 
 
 class ApiLoad(ClientLoad):
@@ -209,7 +202,7 @@ class ApiLoad(ClientLoad):
     def _final_rounds(self) -> Generator:
         """Returns the audit. It changes the data, so it is not repeated; it asks again where an answer looks wrong."""
         workload, plan = self._experiment.workload, self._experiment.plan
-        if not isinstance(workload, _Audits):
+        if workload.audit is None:
             return self._final_reads()
         return clients(workload.audit(max(patience_s(self._experiment) - plan.settle, 0)))
 
@@ -218,7 +211,7 @@ def _notebook_of(experiment: Experiment) -> Notebook | None:
     """Returns the notebook that the experiment's plan has yet to take in, if any."""
     if not _setting_of(experiment.plan.target):
         return None
-    return getattr(experiment.target, "notebook", None)
+    return experiment.target.notebook
 
 
 def _setting_of(target: PluginSpec) -> Mapping[str, Any]:
@@ -384,7 +377,7 @@ class SurvivingPrimary:
     def _readers(self, primaries: Collection[str], history: History) -> list[tuple[str, Callable[[], Client]]]:
         experiment, cluster = self._stage.experiment, self._stage.cluster
         copies = copies_of(experiment, cluster)
-        if copies is None and isinstance(experiment.target, ConfinesClients):
+        if copies is None:
             copies = experiment.target._confined_clients(experiment.plan.workload.name, cluster)
         readers = readers_of(experiment, copies, history) if copies else {}
         return [(node_of(server), make) for server, make in readers.items() if node_of(server) in primaries]
@@ -404,7 +397,7 @@ class SurvivingPrimary:
         def record(event: Operation) -> None:
             if event.type is Type.INVOKE:
                 invocations.append(event)
-            elif event.type is Type.OK and OfClient(readers[-1]).server in (None, node):
+            elif event.type is Type.OK and state_of(readers[-1]).server in (None, node):
                 self._record(invocations[-1]._replace(process=process), event)
 
         await interpret(

@@ -10,7 +10,6 @@ from random import Random
 
 from splitbrain.harness.basics.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.system import REPORT_BYTES_MAX, Command, Finished
 from splitbrain.harness.contracts.target import EXECUTION, Kind, SuiteCommand
 from splitbrain.harness.faults.injector import AfterLoad, FaultInjector, healing
@@ -390,7 +389,7 @@ class SuiteRun:
             Launcher(cluster, journal, as_clients=is_load, api=api),
             monitors.spawn,
             random,
-            rate=OfWorkload(experiment.workload).rate,
+            rate=experiment.workload.rate or 1,
             concurrency=self._plan.concurrency,
             timeout_s=self._suite.timeout_s,
         )

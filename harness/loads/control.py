@@ -40,7 +40,7 @@ from splitbrain.harness.contracts.aimed_faults import (
     description_of_hit,
     triggers_of,
 )
-from splitbrain.harness.contracts.client import Endpoint, HasEndpoints
+from splitbrain.harness.contracts.client import Endpoint
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.nemesis import (
     FAILOVER,
@@ -51,14 +51,12 @@ from splitbrain.harness.contracts.nemesis import (
     ROLLING,
     ROTATION,
     Block,
-    ChoosesLate,
     Nemesis,
     clients_of,
     name_in_messages,
 )
 from splitbrain.harness.contracts.scenario import FaultNotApplied
 from splitbrain.harness.contracts.system import Command, Finished, HealthCheck, SystemNode
-from splitbrain.harness.contracts.target import ReportsReadiness
 from splitbrain.harness.faults.injector import FaultInjector, InForce
 from splitbrain.harness.history.faults import FaultDescription, Status, description_of
 from splitbrain.harness.history.operation import Operation
@@ -314,9 +312,7 @@ class Services:
             return "".join(file.read_text(encoding="utf-8", errors="replace") for file in files if file.is_file())
 
     def _endpoint_of(self, node: SystemNode) -> Endpoint:
-        if isinstance(self._target, HasEndpoints):
-            return self._target.endpoint_of(self._system.names, node.name)
-        return Endpoint(next(iter(node.ports), None))
+        return self._target.endpoint_of(self._system.names, node.name) or Endpoint(next(iter(node.ports), None))
 
     async def _await_ready(self, node: SystemNode) -> None:
         if node.one_shot:
@@ -338,9 +334,8 @@ class Services:
         elif node.name in self._listening:
             while not await accepts(self._cluster, node.name, self._listening[node.name], _CONNECT_S):  # noqa: ASYNC110
                 await asyncio.sleep(_PAUSE_S)
-        if isinstance(self._target, ReportsReadiness):
-            with probing():
-                await self._target.node_ready(self._cluster, node.name)
+        with probing():
+            await self._target.node_ready(self._cluster, node.name)
 
     def _unchecked(self) -> list[SystemNode]:
         return [node for node in self._system.nodes if node.ports and not (node.health or node.one_shot or node.idle)]
@@ -403,7 +398,7 @@ class Controls:
         if fault.draw.get("when") == AT_REQUEST:
             await self._interceptions.aim(fault)
             return ""
-        if caller is not None and not hasattr(fault.injector.nemesis, "block_of"):
+        if caller is not None and fault.injector.nemesis.block_of is None:
             self._stage.in_force.protect(fault.id, caller, _protection(caller))
         if fault.draw.get("when") == TRIGGER:
             await self._interceptions.arm(fault)
@@ -501,14 +496,14 @@ class Interceptions:
         """Aims at the next request that the fault's nemesis selects, and returns at once."""
         if all(order.simulator is not self._network for order in self._orders.values()):
             await self._network.describe_system(self._experiment.system, self._experiment.confidential.masks.texts)
-        aim: Aim = (await cast(ChoosesLate, fault.injector.nemesis).choose(self._cluster, fault.draw))["aim"]
+        aim: Aim = (await fault.injector.nemesis.choose(self._cluster, fault.draw))["aim"]
         behaviour = Random(fault.draw["seed"]).choice(aim.behaviours)
         await self._network.aim(fault.id, replace(aim, behaviours=[behaviour], durations_s=None, repetition=None))
         self._follow(fault, self._network)
 
     async def arm(self, fault: Drawn) -> None:
         """Arms the trigger of a fault, and returns at once."""
-        trigger: Trigger = (await cast(ChoosesLate, fault.injector.nemesis).choose(self._cluster, fault.draw))["aim"]
+        trigger: Trigger = (await fault.injector.nemesis.choose(self._cluster, fault.draw))["aim"]
         single = replace(trigger, group=fault.id, number=number_of(fault.id), repetition=None)
         triggers = triggers_of(self._cluster)
         triggers.arm(self._experiment.system, {fault.id: single})
@@ -646,7 +641,7 @@ class Exchanges:
 
     async def start(self, fault: Drawn) -> str:
         """Returns when the test may enter its block. If the fault has already been skipped, returns the reason."""
-        if (block_of := getattr(fault.injector.nemesis, "block_of", None)) is None:
+        if (block_of := fault.injector.nemesis.block_of) is None:
             return await self._faults.start(fault)
         self._waiting[fault.id] = waiting = _Waiting(block_of(fault.id))
         waiting.starting = self._spawn(self._start(fault, waiting))

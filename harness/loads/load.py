@@ -11,8 +11,6 @@ from splitbrain.harness import generators
 from splitbrain.harness.contracts.abilities import IDLE_NS, changes_of
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import ONE_PRIMARY, Nemesis
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
-from splitbrain.harness.contracts.target import Replicated
 from splitbrain.harness.contracts.workload import Demand, LoadTraits
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.faults.failover import HeldFaults, OnPlanClock, PlanClock, Requests, Takeovers
@@ -171,7 +169,7 @@ class Load(LoadTraits):
     def replica_comparison(self) -> list[Generator]:
         """Returns the phase for `final` that compares the replicas, if the target shows them."""
         experiment = self.stage.experiment
-        if isinstance(experiment.target, Replicated) or copies_of(experiment, self.stage.cluster):
+        if experiment.target.replica is not None or copies_of(experiment, self.stage.cluster):
             return [nemesis(HARNESS, Operation(REPLICAS))]
         return []
 
@@ -231,7 +229,7 @@ def load_of(
     listening = [injector for injector in injectors if ONE_PRIMARY in groups_of(injector.nemesis.family, plan)]
     if listening and experiment.load.has_clients:
         requests = Acknowledging(tuple(injector.acknowledgements for injector in listening), requests)
-    keys = OfWorkload(experiment.workload).keys_to_write
+    keys = experiment.workload.keys_to_write
 
     def is_covered() -> bool:
         return has_coverage(History(recorded.history()), plan.families, keys, experiment.planned)

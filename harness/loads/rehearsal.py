@@ -5,8 +5,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 
-from splitbrain.harness.contracts.client import DescribesRequests, is_rejection, is_unanswered
-from splitbrain.harness.contracts.workload import FIRST_FRESH, HasProbe, Probe, probed
+from splitbrain.harness.contracts.client import is_rejection, is_unanswered
+from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.contracts.workload import FIRST_FRESH, Probe, Workload, probed
 from splitbrain.harness.generators import on, phases
 from splitbrain.harness.generators.protocol import PENDING, Answer, Context, Generator, Pending, node
 from splitbrain.harness.history.answers import client_answers, is_refused_cas
@@ -83,7 +84,7 @@ class Rehearsal:
     A poll of a generator may be discarded, so only the events of the history advance the probe.
     """
 
-    def __init__(self, workload: HasProbe, nodes: Sequence[str], patience_s: float) -> None:
+    def __init__(self, workload: Workload, nodes: Sequence[str], patience_s: float) -> None:
         self._workload = workload
         self._nodes = nodes
         self.patience_s = patience_s
@@ -101,7 +102,7 @@ class Rehearsal:
     def of(cls, experiment: Experiment) -> Rehearsal | None:
         """Returns None unless the plan asks for a rehearsal, a file describes the client, and the load has a probe."""
         plan, target, workload = experiment.plan, experiment.target, probed(experiment.workload)
-        is_described = isinstance(target, DescribesRequests) and target.describes_requests(plan.workload.name)
+        is_described = target.describes_requests(plan.workload.name)
         if not (plan.rehearse and is_described and workload) or needs_whole_load(experiment):
             return None
         share = _REAL_TIME_SHARE if is_in_real_time(experiment) else 1
@@ -192,7 +193,7 @@ def overtime_s(experiment: Experiment) -> float:
 def rehearsal_advice(experiment: Experiment, history: History) -> str:
     """Quotes the request for which the run was given up, and its reply. Returns "" if the run was not given up."""
     rehearsal, target = Rehearsal.of(experiment), experiment.target
-    if rehearsal is None or not isinstance(target, DescribesRequests) or fault_spans(history):
+    if rehearsal is None or fault_spans(history):
         return ""
     if (final := rehearsal.final_in(history)) is None:
         return ""
@@ -243,9 +244,9 @@ _ADVICE = (
 )
 
 
-def is_guessed(target: object) -> bool:
+def is_guessed(target: Target) -> bool:
     """Returns whether the load of a run is the default API, which the target's file does not mention."""
-    return bool(getattr(target, "guesses_client", False))
+    return target.guesses_client()
 
 
 def needs_whole_load(experiment: Experiment) -> bool:
@@ -261,7 +262,7 @@ def until_rejected(load: Generator, experiment: Experiment) -> Generator:
     return WhileHopeful(UntilRejected(load, nodes, has_faults), nodes, has_faults)
 
 
-def guessed_client_advice(target: object, history: History) -> str:
+def guessed_client_advice(target: Target, history: History) -> str:
     """Returns what to change if the server has accepted no write of a guessed client, or else an empty string."""
     if not is_guessed(target):
         return ""
@@ -269,7 +270,7 @@ def guessed_client_advice(target: object, history: History) -> str:
     return _ADVICE if len(writes) and not any(writes.served) else ""
 
 
-def unless_rejected(target: object, recorded: Recorded, requests: Generator) -> Generator:
+def unless_rejected(target: Target, recorded: Recorded, requests: Generator) -> Generator:
     """Returns a generator that runs `requests`, such as the final reads, unless the server has rejected the load."""
 
     def decided(_: Context) -> Generator | None:

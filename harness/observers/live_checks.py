@@ -9,11 +9,18 @@ preliminary: the verdict always comes from the complete history.
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.contracts.checker import SUSPECTED_LOSS, Anomaly, Budget, Claim, Result, Suspects
+from splitbrain.harness.basics.plugins import adapted, printed_checker_name
+from splitbrain.harness.contracts.checker import (
+    SUSPECTED_LOSS,
+    Anomaly,
+    Checker,
+    Claim,
+    Stream,
+    Suspector,
+)
 from splitbrain.harness.contracts.workload import select_flow, separate_flow
 from splitbrain.harness.generators import Generator
 from splitbrain.harness.generators.protocol import Answer, Context, node
@@ -35,41 +42,6 @@ if TYPE_CHECKING:
 # event, because those calls would delay the timestamps of responses.
 
 
-class Stream(Protocol):
-    """An incremental check of a growing history."""
-
-    @property
-    def ops(self) -> int:
-        """The number of operations checked so far. Operations that the checker has deferred are not counted."""
-        ...
-
-    def feed(self, batch: History) -> Anomaly | None:
-        """Checks the next batch of events. Returns a violation with its proof, or None.
-
-        Only the first violation is returned, and only once. A violation is returned only if no later event could
-        disprove the violation, whatever the outcome of the open operations. The reporting delay depends on the checker.
-        Raises `HistoryError` if the events are invalid for the model.
-        """
-        ...
-
-    def finish(self, *, budget: Budget | None = None) -> Result:
-        """Returns the result that `check` would give for the complete history, reusing the work done so far."""
-        ...
-
-
-@runtime_checkable
-class Streaming(Protocol):
-    """A checker that can check a history incrementally."""
-
-    def stream(self, so_far: Callable[[], History]) -> Stream | None:
-        """Returns a new stream, or None if the checker's options require the complete history.
-
-        `so_far` returns all recorded events, including those not fed yet. The stream calls `so_far` to build the proof
-        of a violation, so the stream does not need to store the events.
-        """
-        ...
-
-
 @dataclass(frozen=True, slots=True)
 class Watched:
     """The configuration for checking one claim during a run.
@@ -78,7 +50,7 @@ class Watched:
     events. `negated` is true if the claim expects a violation.
     """
 
-    checker: Streaming | None
+    checker: Checker | Suspector | None
     flow: str | None = None
     negated: bool = False
 
@@ -96,10 +68,10 @@ def _watched(claim: Claim, experiment: Experiment) -> Watched:
     """A suspicion serves only to end the load."""
     name, plan, workload = claim.expect.name, experiment.plan, experiment.workload
     flow, options = separate_flow({**workload.checker_options(name), **claim.expect.options}, workload)
-    checker = checker_factory(name)(**options)
-    if isinstance(checker, Streaming) and checker.stream(_nothing) is not None:
+    checker = adapted(checker_factory(name)(**options), Checker)
+    if checker.stream(_nothing) is not None:
         return Watched(checker, flow, claim.expect.negated)
-    if isinstance(checker, Suspects) and plan.stop_on_violation:
+    if plan.stop_on_violation:
         return Watched(checker._suspector(workload), flow, claim.expect.negated)
     return Watched(None, flow, claim.expect.negated)
 

@@ -6,6 +6,7 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -23,11 +24,9 @@ from splitbrain.harness.contracts.abilities import (
     state_pacer,
 )
 from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, SupervisedCluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.protocol import Evicts
 from splitbrain.harness.contracts.quotas import MeasuresUsage, Quotas
 from splitbrain.harness.contracts.system import Exit, System, SystemNode
-from splitbrain.harness.contracts.target import CommandSuite, HasCommandSuite, ReadsSdkOutput
+from splitbrain.harness.contracts.target import ReadsSdkOutput
 from splitbrain.harness.faults.injector import FaultInjector, InForce
 from splitbrain.harness.faults.timing import POLL_NS, Until
 from splitbrain.harness.generators import Generator, nemesis, sleep
@@ -138,7 +137,7 @@ class Monitors:
         self.poll_ns = IDLE_NS if self._changes else POLL_NS
         self._spawn_silently = spawn
         target = experiment.target
-        self.suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
+        self.suite = target.command_suite(plan.node_names)
         self.awaits_setup = experiment.load.uses_sdk and self.suite.awaits_setup
         self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self.awaits_setup)
         self.sdk: SdkObserver | None = None
@@ -151,7 +150,7 @@ class Monitors:
         self._noise = Noise(experiment, cluster, journal)
         restarted = [node for node in experiment.system.nodes if node.restarts_unhealthy]
         self._liveness = [Liveness(node, cluster, in_force, journal) for node in restarted]
-        self._evictions = EvictionObserver(target, cluster, journal) if isinstance(target, Evicts) else None
+        self._evictions = EvictionObserver(partial(target.eviction, cluster), journal) if target.eviction else None
         self._last_checks: Callable[[], Awaitable[None]] | None = None
         self._finishing: asyncio.Task[None] | None = None
 
@@ -265,7 +264,7 @@ def _must_be_healthy(experiment: Experiment, *, has_faults: bool) -> list[System
     lasting = [node for node in experiment.system.nodes if not node.one_shot]
     if any(claim.expect.name == HEALTHY for claim in experiment.claims):
         return lasting
-    is_default = has_faults and HEALTHY not in OfTarget(experiment.target).dropped_claims
+    is_default = has_faults and HEALTHY not in experiment.target.dropped_claims
     return [node for node in lasting if node.container and is_default]
 
 

@@ -6,7 +6,7 @@ writes have stopped reveal such a loss.
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from itertools import count, takewhile
 from typing import Any
@@ -16,9 +16,8 @@ from splitbrain.harness.contracts import target
 from splitbrain.harness.contracts.abilities import probing
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.protocol import PERMITTED_LOSS, Evicts
-from splitbrain.harness.contracts.target import Membership, Replicated
+from splitbrain.harness.contracts.protocol import PERMITTED_LOSS
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history import operation
 from splitbrain.harness.history.events import PROBE_TIMEOUT_S
 from splitbrain.harness.history.faults import phase_marks
@@ -54,12 +53,13 @@ Copies = Mapping[str, Mapping[str, str] | None]
 
 
 async def compare_replicas(
-    target: Replicated, cluster: Cluster, *, may_extend: bool = False, nodes: Sequence[str] = (), patience_s: float = 0
+    target: Target, cluster: Cluster, *, may_extend: bool = False, nodes: Sequence[str] = (), patience_s: float = 0
 ) -> dict[str, Any]:
     """Compares the replicas of `nodes`, or of all nodes, and returns the last comparison as a value for the history.
 
     If `may_extend` is true, replicas that differ get more time to converge. They always get `patience_s`.
     """
+    assert target.replica is not None, "only scheduled for replicated targets"
     clock, nodes = asyncio.get_running_loop(), nodes or cluster.nodes
     until_s, patient_until_s = clock.time() + LAG_S_MAX, clock.time() + patience_s
     for tries in count(1):
@@ -85,12 +85,12 @@ def _without_payloads(copy: Mapping[str, str] | None) -> Mapping[str, str] | Non
     )
 
 
-async def _members(target: Replicated, cluster: Cluster) -> Sequence[str]:
+async def _members(target: Target, cluster: Cluster) -> Sequence[str]:
     """Returns the current members of the cluster, or all nodes if the membership is unknown.
 
     A node that failed to rejoin is left out, because such a node receives no writes.
     """
-    membership: Membership | None = OfTarget(target).membership
+    membership = target.membership
     try:
         return await membership.members(cluster) if membership else cluster.nodes
     except NodeError:
@@ -261,9 +261,8 @@ _PAUSE_S = 0.25
 class EvictionObserver:
     """Records the first eviction. It came after the latest question that every server answered with none."""
 
-    def __init__(self, target: Evicts, cluster: Cluster, journal: Journal) -> None:
-        self._target = target
-        self._cluster = cluster
+    def __init__(self, ask: Callable[[], Awaitable[str | None]], journal: Journal) -> None:
+        self._ask = ask
         self._journal = journal
         self._since_ns = 0
         self._has_evicted = False
@@ -276,7 +275,7 @@ class EvictionObserver:
     async def look(self) -> None:
         asked_ns = self._journal.now()
         with probing():
-            eviction = await self._target.eviction(self._cluster)
+            eviction = await self._ask()
         if eviction and not self._has_evicted:
             self._has_evicted = True
             self._journal.mark(PERMITTED_LOSS, {"since_ns": self._since_ns, "why": eviction})

@@ -18,15 +18,10 @@ from splitbrain.harness.basics.yaml_files import Document
 from splitbrain.harness.contracts.abilities import CLIENTS
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.nemesis import (
-    ChecksNodes,
-    KnowsUnusedOptions,
-    MeetsSystem,
-    MeetsTarget,
     Nemesis,
     Source,
     TooFewNodes,
 )
-from splitbrain.harness.contracts.target import Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.plans import nemesis_options, regions, script, syntax
 from splitbrain.harness.plans.claims import objection, suitable_expectations
@@ -64,9 +59,9 @@ def refuse_unused_options(experiment: Experiment, plan_file: Path | None = None)
                 raise _option_error(f"{family}: {complaint}", family, document)
 
 
-def refuse_unused_in_test(nemesis: object, part: PluginSpec) -> None:
+def refuse_unused_in_test(nemesis: Nemesis, part: PluginSpec) -> None:
     """Raises `UsageError` if the fault that a test asks for has an option without effect."""
-    if complaint := _complaint(part.name, part.options, [_unused_by(nemesis, "test")]):
+    if complaint := _complaint(part.name, part.options, [nemesis.unused_options("test")]):
         raise UsageError(f"{part.name}: {complaint}")
 
 
@@ -112,16 +107,10 @@ def _unused(experiment: Experiment, part: PluginSpec, added: _Options, source: S
     options = regions.with_nodes(PluginSpec(name=part.name, options=options), experiment.layout, system).options
     if source == "script":
         options = with_present_nodes(options, system)
-    nemesis = make("nemeses", PluginSpec(name=part.name, options=options))
-    if isinstance(nemesis, MeetsSystem):
-        nemesis.meet_system(system)
-    if isinstance(nemesis, MeetsTarget):
-        nemesis.meet(experiment.target)
-    return _unused_by(nemesis, source)
-
-
-def _unused_by(nemesis: object, source: Source) -> Mapping[str, str]:
-    return nemesis.unused_options(source) if isinstance(nemesis, KnowsUnusedOptions) else {}
+    nemesis: Nemesis = make("nemeses", PluginSpec(name=part.name, options=options))
+    nemesis.meet_system(system)
+    nemesis.meet(experiment.target)
+    return nemesis.unused_options(source)
 
 
 def _complaint(family: str, options: _Options, unused_in_faults: Sequence[Mapping[str, str]]) -> str:
@@ -233,17 +222,15 @@ def _nemesis(experiment: Experiment, family: str, options: Mapping[str, Any]) ->
     part = regions.with_nodes(PluginSpec(name=family, options=dict(options)), experiment.layout, experiment.system)
     plugin = make("nemeses", part)
     nemesis = aimed(plugin, experiment.system, part.options)
-    if isinstance(nemesis, MeetsTarget):
-        nemesis.meet(experiment.target)
+    nemesis.meet(experiment.target)
     if not experiment.plan._allows_unused_options:
         refuse_unused_in_test(plugin, part)
-    if isinstance(plugin, Upgrades):
+    if plugin.meet_successor is not None:
         if experiment.successor is None:
             raise UsageError(
                 f"both versions must be installed before the nodes start: "
                 f"{how_to_prepare_nemesis(experiment, family)}, with the options that select the version"
             )
         plugin.meet_successor(experiment.successor)
-    if isinstance(nemesis, ChecksNodes):
-        nemesis.check_nodes(experiment.plan.node_names)
+    nemesis.check_nodes(experiment.plan.node_names)
     return nemesis

@@ -13,8 +13,7 @@ from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.abilities import CLOCK_RATE
 from splitbrain.harness.contracts.checker import Budget, Claim, Expectation
 from splitbrain.harness.contracts.nemesis import Nemesis
-from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.target import WORKLOAD, HasCommandSuite, HasCopies, Replicated, Target
+from splitbrain.harness.contracts.target import WORKLOAD, Target
 from splitbrain.harness.contracts.workload import Workload, select_flow, separate_flow, traits_of
 from splitbrain.harness.generators import clients
 from splitbrain.harness.generators.simulation import perfect_info, simulate
@@ -81,7 +80,7 @@ def _selected(plan: Plan, target: Target, nemeses: Sequence[Nemesis]) -> list[Cl
         raise UsageError(
             f"{plan.target.name} has no claim for workload {plan.workload.name!r} "
             f"(faults: {', '.join(families) or 'none'}): specify an expectation, such as `expect: linearizable`"
-            + "".join(f"\n{reason}" for reason in OfTarget(target).claim_reasons)
+            + "".join(f"\n{reason}" for reason in target.claim_reasons)
         )
     return claims
 
@@ -148,7 +147,7 @@ _REINTERPRETING = ("model", "of", "read", "flow")
 
 def suitable_expectations(workload: Workload, target: Target, nodes: Sequence[str]) -> list[str]:
     """Returns the expectations to offer in place of one that is unknown or unsuitable."""
-    usual = dict.fromkeys([*getattr(workload, "expectations", ()), OUTAGE, LOST_WRITES, NO_CRASH, WORKS_AGAIN])
+    usual = dict.fromkeys([*workload.expectations, OUTAGE, LOST_WRITES, NO_CRASH, WORKS_AGAIN])
     installed = plugins.names("checkers")
     return [
         name for name in usual if name in installed and not objection(Expectation(name, {}), workload, target, nodes)
@@ -165,14 +164,14 @@ def objection(expect: Expectation, workload: Workload, target: Target, nodes: Se
     if name == WORKS_AGAIN:
         return "" if has_clients else _objection_to_commands(workload, target, nodes)
     if name == EXIT_CODES:
-        has_commands = isinstance(target, HasCommandSuite) and target.command_suite(nodes).commands
+        has_commands = target.command_suite(nodes).commands
         return "" if has_commands or not has_clients else "the target has no test commands"
     if name == OUTAGE:
         return "" if _may_write(workload) else "it has no clients that write"
     if name == LOST_WRITES and loss_checkers(workload) and "model" not in expect.options:
         return ""
     if name == "replicas-agree":
-        is_readable = isinstance(target, Replicated) or (has_clients and isinstance(target, HasCopies))
+        is_readable = target.replica is not None or (has_clients and target.own_copies is not None)
         return "" if is_readable else "the target cannot read the local copy of a node"
     return _objection_to_operations(expect, workload)
 
@@ -185,7 +184,7 @@ def _may_write(workload: Workload) -> bool:
 
 
 def _objection_to_commands(workload: Workload, target: Target, nodes: Sequence[str]) -> str:
-    if workload.name != WORKLOAD or not isinstance(target, HasCommandSuite):
+    if workload.name != WORKLOAD or not target.may_have_commands:
         return "it has no clients whose operations could be tried again after the faults"
     commands = target.command_suite(nodes).commands
     if commands and all(command.kind in ("first", "singleton") or command.is_local for command in commands):
@@ -194,7 +193,7 @@ def _objection_to_commands(workload: Workload, target: Target, nodes: Sequence[s
 
 
 def _objection_to_operations(expect: Expectation, workload: Workload) -> str:
-    is_listed = expect.name in getattr(workload, "expectations", ())
+    is_listed = expect.name in workload.expectations
     is_reinterpreted = traits_of(workload).has_clients and not expect.options.keys().isdisjoint(_REINTERPRETING)
     if is_listed and not is_reinterpreted:
         return ""

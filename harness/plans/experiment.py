@@ -19,13 +19,12 @@ from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.clusters.versions import TwoVersions
 from splitbrain.harness.contracts.aimed_faults import is_sweep
-from splitbrain.harness.contracts.checker import Budget, Claim, Expectation, ReadsLogs
+from splitbrain.harness.contracts.checker import Budget, Claim, Expectation, checker_attributes
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, SupervisedCluster
-from splitbrain.harness.contracts.nemesis import IN_TEST, AnnouncesFaults, MeetsTarget, Nemesis
-from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.nemesis import IN_TEST, Nemesis
 from splitbrain.harness.contracts.protocol import PROBE
-from splitbrain.harness.contracts.system import DelaysLinks, FollowsLayout, Layout, System, system_of
-from splitbrain.harness.contracts.target import MeetsWorkload, Successor, Target, Upgrades
+from splitbrain.harness.contracts.system import DelaysLinks, Layout, System, system_of
+from splitbrain.harness.contracts.target import Successor, Target
 from splitbrain.harness.contracts.workload import LoadTraits, Workload, traits_of
 from splitbrain.harness.history.faults import family_of, fault_spans
 from splitbrain.harness.plans import capacity, loads, regions
@@ -167,7 +166,7 @@ class Experiment:
 
 def _may_read_logs(checker: str) -> bool:
     factory = checker_factory(checker) if checker in plugins.names("checkers") else None
-    return not isinstance(factory, type) or issubclass(factory, ReadsLogs)
+    return not isinstance(factory, type) or checker_attributes(checker).with_logs is not None
 
 
 def resolve(plan: Plan) -> Experiment:
@@ -179,7 +178,7 @@ def resolve(plan: Plan) -> Experiment:
         target: Target = make("targets", plan.target)
         scenario, offer = scenario_of(plan.target), Offer.of(plan.target, target)
     plan = offer.fitted(plan)
-    if (names := list(OfTarget(target).node_names or ())) != list(plan.names):
+    if (names := list(target.node_names or ())) != list(plan.names):
         plan = plan.model_copy(update={"names": names})
     with about("cluster"):
         found: Any = cluster_class(plan.cluster, target)
@@ -190,7 +189,7 @@ def resolve(plan: Plan) -> Experiment:
         system = system_of(target, plan.node_names)
     system = _with_capacities(plan, system, found)
     layout = _layout(plan, system, found)
-    if layout and isinstance(target, FollowsLayout):
+    if layout:
         target = target.for_layout(layout, plan.target.options)
     with about("nemeses"):
         plan = expand_packages(plan, target, found, make)
@@ -209,7 +208,7 @@ def resolve(plan: Plan) -> Experiment:
             loads.require_large_values(target, plan.workload.name)
     with about("statements"):
         loads.forms_of(plan, target)
-    if isinstance(target, MeetsWorkload) and plan.workload.name in target.workloads:
+    if plan.workload.name in target.workloads:
         with about("workload", "target"):
             target.meet(workload)
     with about("nemeses", "target"):
@@ -218,11 +217,11 @@ def resolve(plan: Plan) -> Experiment:
         )
         made, nemeses = [plugin for plugin, _ in created], [nemesis for _, nemesis in created]
         for nemesis in nemeses:
-            if isinstance(nemesis, MeetsTarget):
-                nemesis.meet(target)
+            nemesis.meet(target)
         prepared = _prepared(scenario, target, workload)
         successor = None
-        if upgrades := next((one for one in (*made, *prepared) if isinstance(one, Upgrades)), None):
+        upgrades = next((one for one in (*made, *prepared) if one.meet_successor), None)
+        if upgrades and upgrades.meet_successor:
             upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
     with about("expect"):
         claims = claims_of(plan, target, nemeses)
@@ -266,7 +265,7 @@ def resolve(plan: Plan) -> Experiment:
 def _prepared(scenario: Scenario | None, target: Target, workload: Workload) -> list[Nemesis]:
     """Creates the nemeses that a scenario announces, or the test commands if they are the load."""
     announced: Sequence[Any] = scenario.prepare if scenario else ()
-    if not scenario and not traits_of(workload).has_clients and isinstance(target, AnnouncesFaults):
+    if not scenario and not traits_of(workload).has_clients:
         announced = target.announced_faults()
     try:
         parts = [PluginSpec.of(entry) for entry in announced]
@@ -274,8 +273,7 @@ def _prepared(scenario: Scenario | None, target: Target, workload: Workload) -> 
         raise UsageError(f"prepare: {problem}") from None
     nemeses = [make("nemeses", part) for part in parts]
     for nemesis in nemeses:
-        if isinstance(nemesis, MeetsTarget):
-            nemesis.meet(target)
+        nemesis.meet(target)
     return nemeses
 
 

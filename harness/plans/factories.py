@@ -15,12 +15,14 @@ from pydantic import ValidationError
 from splitbrain.harness.basics import files, invocation, plugins
 from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.basics.options import options_of
+from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.contracts.cluster import Cluster, HasKinds, SupervisedCluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.system import CommandService, Daemon, LineService, system_of
-from splitbrain.harness.contracts.target import HasUpgrade, Successor, Target, Upgrades
+from splitbrain.harness.contracts.target import Successor, Target
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.images import downloads
 from splitbrain.harness.images.downloads import Package
 from splitbrain.harness.plans import nemesis_options
@@ -36,17 +38,20 @@ def checker_factory(name: str) -> Callable[..., Any]:
 
 
 def make(kind: str, part: PluginSpec, **given: Any) -> Any:
-    """Creates a plugin with its options from the plan. Raises `UsageError` for an invalid option."""
+    """Creates a target, workload or nemesis with its options from the plan. Raises `UsageError`."""
     if kind == "targets":
         return make_target(part, **given)
     factory = plugins.load(kind, part.name)
-    return _nemesis(factory, part, given) if kind == "nemeses" else call_factory(factory, part, **given)
+    if kind == "nemeses":
+        return _nemesis(factory, part, given)
+    return adapted(call_factory(factory, part, **given), Workload)
 
 
 def _nemesis(factory: Callable[..., Any], part: PluginSpec, given: dict[str, Any]) -> Any:
     def plugin(chosen: dict[str, Any]) -> Any:
         own = {name: value for name, value in chosen.items() if name not in nemesis_options.COMMON_OPTIONS}
-        return call_factory(factory, _with_interval_in_seconds(part.model_copy(update={"options": own})), **given)
+        made = call_factory(factory, _with_interval_in_seconds(part.model_copy(update={"options": own})), **given)
+        return adapted(made, Nemesis)
 
     if part.options.keys().isdisjoint(nemesis_options.TIMING_OPTIONS):
         return plugin(part.options)
@@ -97,7 +102,7 @@ _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _INSTALLED, _OLD, _NEW = "the installed version", "the old version", "the new version"
 
 
-def successor_of(plan: Plan, target: Target, nemesis: Upgrades, make: Callable[[PluginSpec], Target]) -> Successor:
+def successor_of(plan: Plan, target: Target, nemesis: Nemesis, make: Callable[[PluginSpec], Target]) -> Successor:
     """Returns the next version of a plan's target. `make` creates a target. Raises `UsageError`."""
     if not isinstance(target.service, CommandService):
         raise Unsupported(f"upgrade: {target.name} has only one version, because its nodes run no installed programs")
@@ -106,7 +111,7 @@ def successor_of(plan: Plan, target: Target, nemesis: Upgrades, make: Callable[[
 
     def made() -> Target:
         plain = make(PluginSpec(name=plan.target.name if nemesis.version is None else name, options=options))
-        return (plain.upgraded() if isinstance(plain, HasUpgrade) else None) or plain
+        return (plain.upgraded and plain.upgraded()) or plain
 
     new = made()
     own = _service(new).downloads if nemesis.version else ()
@@ -213,7 +218,7 @@ def linux_needs(name: str, cluster: type[Cluster], target: Target) -> invocation
     if not isinstance(service, CommandService):
         return invocation.Needs(name)
     packages = () if name == "docker" else service.packages
-    names = OfTarget(target).node_names
+    names = target.node_names
     containers = [node.container for node in system_of(target, names).nodes if node.container] if names else []
     paths = [mount.source for container in containers for mount in container.mounts if mount.source]
     return invocation.Needs(name, frozenset(packages), frozenset(paths))

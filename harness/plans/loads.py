@@ -12,12 +12,11 @@ from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.basics.text import did_you_mean, name_list
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.nemesis import Nemesis
-from splitbrain.harness.contracts.optional_attributes import OfNemesis, OfTarget
 from splitbrain.harness.contracts.protocol import PROBE
 from splitbrain.harness.contracts.system import Layout, NodeService, System
-from splitbrain.harness.contracts.target import WORKLOAD, HasCommandSuite, MeetsWorkload, Target, Trial
+from splitbrain.harness.contracts.target import WORKLOAD, Target, Trial
 from splitbrain.harness.contracts.workload import FORMER_NAMES, LOSS_WINDOW, Workload, traits_of
-from splitbrain.harness.history.events import EXIT_CODES, FORMS, Form, VariesStatements
+from splitbrain.harness.history.events import EXIT_CODES, FORMS, Form
 from splitbrain.harness.history.faults import Effect, description_of
 from splitbrain.harness.impact.losses import LOST_WRITES
 from splitbrain.harness.plans import capacity
@@ -41,25 +40,22 @@ class Offer:
     trials: Sequence[Trial] = ()
     standalone: bool = False
     to_probe: Sequence[str] = ()
-    """The workloads that cannot run before the target's protocol has probed the servers."""
     refutable_claims: Sequence[Claim] = ()
-    """See `targets.toy.Toy`."""
 
     @classmethod
     def of(cls, spec: PluginSpec, target: Target) -> Offer:
         """Returns the offer of a target that was created from `spec`. Raises `PlanError`."""
-        optional = OfTarget(target)
         if SCENARIO not in spec.options:
             return cls(
                 target.workloads,
                 target.claims,
-                optional.nodes_needed,
-                optional.trials,
-                optional.standalone,
-                getattr(target, "to_probe", ()),
-                getattr(target, "refutable_claims", ()),
+                target.nodes_needed,
+                target.trials,
+                target.standalone,
+                target.to_probe,
+                target.refutable_claims,
             )
-        nodes = optional.nodes_needed or Scenario.of(spec.options[SCENARIO]).nodes
+        nodes = target.nodes_needed or Scenario.of(spec.options[SCENARIO]).nodes
         return cls([SCENARIO], _claims_of_scenario(target), nodes)
 
     def claims_for(self, workload: str, families: Sequence[str] = ()) -> list[Claim]:
@@ -100,7 +96,7 @@ class Offer:
 
 def _claims_of_scenario(target: Target) -> list[Claim]:
     """The test must pass under the faults that the target tolerates. What it claims under test commands applies too."""
-    if isinstance(target, HasCommandSuite) and isinstance(target, MeetsWorkload):
+    if target.may_have_commands:
         target.meet(plugins.load("workloads", SCENARIO)())
     promises = [claim for claim in target.claims if not claim.expect.negated]
     tolerated = {family for claim in promises for family in claim.nemeses}
@@ -176,7 +172,7 @@ def fixed_rate(plan: Plan, workload: Workload) -> float | None:
     """
     if plan.arrivals != "fixed" or not traits_of(workload).has_clients:
         return None
-    rate = getattr(workload, "rate", None) or plan.workload.options.get("rate")
+    rate = workload.rate or plan.workload.options.get("rate")
     if not isinstance(rate, int | float) or rate <= 0:
         raise UsageError(
             f"arrivals: `fixed` needs a rate, but the workload {plan.workload.name} states none: "
@@ -223,14 +219,14 @@ def with_open_load(
     traits = traits_of(workload)
     surges = [nemesis.family for nemesis in nemeses if description_of(nemesis).has(Effect.SURGES)]
     is_needed = bool(surges) or any(map(claims_share, claims))
-    if is_needed and "arrivals" not in plan.model_fields_set and traits.has_clients and hasattr(workload, "rate"):
+    if is_needed and "arrivals" not in plan.model_fields_set and traits.has_clients and workload.rate:
         plan = plan.model_copy(update={"arrivals": "fixed"})
     rate = fixed_rate(plan, workload)
     if surges and rate is None:
         raise UsageError(f"{surges[0]} raises the rate of a workload, so it needs clients and `arrivals: fixed`")
     if rate is None or keeps_clients or not (is_needed or capacity.of_nodes(system)):
         return plan
-    peak_rate = rate * max((OfNemesis(nemesis).load_factor for nemesis in nemeses), default=1)
+    peak_rate = rate * max((nemesis.load_factor for nemesis in nemeses), default=1)
     nodes = len(system.serving)
     per_node = (math.ceil(peak_rate * plan.timeout / nodes) + _SPARE_CLIENTS) * traits.clients_per_request
     concurrency = min(per_node, CONCURRENCY_MAX // nodes) * nodes
@@ -255,23 +251,23 @@ def default_patience_s(declared_s: float | None, settle_s: float = 0) -> float:
 def time_to_recover_s(plan: Plan, target: Target) -> float:
     """Returns the time that a plan allows. It is 0 if the plan turns the wait off."""
     if plan.patience is None and not plan.recovery:
-        return default_patience_s(OfTarget(target).recovery_s, plan.settle)
+        return default_patience_s(target.recovery_s, plan.settle)
     return plan.patience or plan.recovery
 
 
 def failover_wait_s(plan: Plan, target: Target) -> float:
     """Returns the longest time for which a fault with `until: failover` waits."""
-    return time_to_recover_s(plan, target) or default_patience_s(OfTarget(target).recovery_s)
+    return time_to_recover_s(plan, target) or default_patience_s(target.recovery_s)
 
 
 # Chooses the forms of a run's SQL statements.
 
 
-def forms_offered_by(target: object) -> list[Form]:
-    return list(target.statement_forms) if isinstance(target, VariesStatements) else []
+def forms_offered_by(target: Target) -> list[Form]:
+    return list(target.statement_forms)
 
 
-def forms_of(plan: Plan, target: object) -> list[Form]:
+def forms_of(plan: Plan, target: Target) -> list[Form]:
     """Returns the forms that a plan lists, or else those that its seed chooses. Raises `UsageError`.
 
     Each form is in half of the runs, because one form can hide the defect of another, as a lock hides a race. A fixed
@@ -299,7 +295,7 @@ _OF_PYTHON_STORES = ("register", "read-write", "set")
 def large_value_workloads(target: Target) -> list[str]:
     """Returns the workloads whose clients pass payloads through. A target lists them in `large_values`."""
     is_python = isinstance(getattr(target, "service", None), NodeService)
-    able = OfTarget(target).large_values or (_OF_PYTHON_STORES if is_python else ())
+    able = target.large_values or (_OF_PYTHON_STORES if is_python else ())
     return [name for name in target.workloads if name in able and name in LARGE_VALUE_WORKLOADS]
 
 

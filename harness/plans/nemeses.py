@@ -11,9 +11,9 @@ from splitbrain.harness.basics.text import name_list, no_such
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.aimed_faults import AT_REQUEST, TRIGGER
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.nemesis import PRIMARIES, ChecksNodes, MeetsTarget, Nemesis, TooFewNodes, opening_draw
+from splitbrain.harness.contracts.nemesis import PRIMARIES, Nemesis, TooFewNodes, opening_draw
 from splitbrain.harness.contracts.system import Layout, NodeService, System, system_of
-from splitbrain.harness.contracts.target import Target, Upgrades
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.workload import traits_of
 from splitbrain.harness.history.faults import covered_families, installed_description
 from splitbrain.harness.plans import nemesis_options, regions
@@ -86,7 +86,7 @@ def _faults(
             continue
         with entry.blamed():
             plugin = make(PluginSpec(name=entry.family, options=options))
-            if faults and isinstance(plugin, Upgrades):
+            if faults and plugin.meet_successor is not None:
                 raise UsageError("all steps of an upgrade need the same options")
             faults[number] = _Fault(entry, options, plugin, aimed(plugin, system, options))
     return faults
@@ -117,15 +117,14 @@ class _Scripted(InTurn):
 
     def meet(self, target: Target) -> None:
         for fault in self._faults.values():
-            if isinstance(fault.nemesis, MeetsTarget):
-                with fault.entry.blamed():
-                    fault.nemesis.meet(target)
+            with fault.entry.blamed():
+                fault.nemesis.meet(target)
+        self._collect_needs()
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
         for fault in self._faults.values():
             with fault.entry.blamed():
-                if isinstance(fault.nemesis, ChecksNodes):
-                    fault.nemesis.check_nodes(nodes)
+                fault.nemesis.check_nodes(nodes)
                 if fault.entry.draw is not None:
                     check_draw(with_present_nodes(fault.entry.draw, self._system), fault.nemesis, nodes)
 
@@ -209,10 +208,8 @@ def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluste
 
 def _applies(nemesis: Any, target: Target, plan: Plan) -> bool:
     try:
-        if isinstance(nemesis, MeetsTarget):
-            nemesis.meet(target)
-        if isinstance(nemesis, ChecksNodes):
-            nemesis.check_nodes(plan.node_names)
+        nemesis.meet(target)
+        nemesis.check_nodes(plan.node_names)
     except Unsupported, TooFewNodes:
         return False
     return True

@@ -9,6 +9,7 @@ from typing import Any, cast
 from splitbrain.harness.basics import options, plugins
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import options_of
+from splitbrain.harness.basics.plugins import Wrapper
 from splitbrain.harness.basics.text import did_you_mean, name_list
 from splitbrain.harness.contracts import aimed_faults
 from splitbrain.harness.contracts.abilities import AIMED_FAULTS
@@ -32,20 +33,13 @@ from splitbrain.harness.contracts.nemesis import (
     ELECTION,
     LED,
     ROLES,
-    ChecksNodes,
-    ChoosesLate,
-    CutsLinks,
     FaultImpact,
-    KnowsUnusedOptions,
-    MeetsSystem,
-    MeetsTarget,
     Nemesis,
     Source,
     TooFewNodes,
 )
-from splitbrain.harness.contracts.optional_attributes import OfNemesis
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import Target, Upgrades
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import (
     Effect,
     Evidence,
@@ -97,45 +91,26 @@ def retimed(given: Mapping[str, Any], accepted: Collection[str], make: Callable[
     return _Triggered(make(own), lasts, trigger, own)
 
 
-class _Retimed:
-    """A nemesis whose scheduled faults last for `mean_duration_s`. It passes every optional protocol on."""
+class _Retimed(Wrapper[Nemesis]):
+    """A nemesis whose scheduled faults last for `mean_duration_s`."""
 
     def __init__(self, nemesis: Nemesis, lasts: Any) -> None:
-        self._nemesis = nemesis
+        super().__init__(nemesis)
         self.mean_duration_s: float | None = None
         if lasts is not None:
             self.mean_duration_s = options.duration(nemesis.family, LASTS, lasts, min_s=0.001, max_s=86_400)
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._nemesis, name)
-
-    def meet_system(self, system: System) -> None:
-        if isinstance(self._nemesis, MeetsSystem):
-            self._nemesis.meet_system(system)
-
     def meet(self, target: Target) -> None:
-        if isinstance(self._nemesis, MeetsTarget):
-            self._nemesis.meet(target)
-        self._check_timing(self._nemesis.draw(Random(0)))
-
-    def isolate_from(self, others: Sequence[str]) -> None:
-        if isinstance(self._nemesis, CutsLinks):
-            self._nemesis.isolate_from(others)
-
-    def check_nodes(self, nodes: Sequence[str]) -> None:
-        if isinstance(self._nemesis, ChecksNodes):
-            self._nemesis.check_nodes(nodes)
+        self.wrapped.meet(target)
+        self._check_timing(self.wrapped.draw(Random(0)))
 
     def unused_options(self, source: Source) -> Mapping[str, str]:
-        unused = dict(self._nemesis.unused_options(source)) if isinstance(self._nemesis, KnowsUnusedOptions) else {}
+        unused = dict(self.wrapped.unused_options(source))
         if source == "script":
             unused[LASTS] = "among the options of a script's fault: it belongs next to `at`"
         elif source == "test":
             unused[LASTS] = "in a test, whose fault lasts until the test heals it"
         return unused
-
-    async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
-        return await self._nemesis.choose(cluster, draw) if isinstance(self._nemesis, ChoosesLate) else {}
 
     def _check_timing(self, draw: Mapping[str, Any]) -> None:
         if draw.get("when") not in (None, ELECTION, COMMAND):
@@ -176,10 +151,10 @@ class _Triggered(_Retimed):
 
     @property
     def needs(self) -> frozenset[str]:
-        return self._nemesis.needs | {AIMED_FAULTS}
+        return self.wrapped.needs | {AIMED_FAULTS}
 
     def meet_system(self, system: System) -> None:
-        super().meet_system(system)
+        self.wrapped.meet_system(system)
         named = {str(name): nodes_called(str(name), system) for name in self._watched}
         if unknown := [name for name, nodes in named.items() if not nodes]:
             raise self._error(f"there is no role or node {unknown[0]!r:.80}: the nodes are {name_list(system.names)}")
@@ -191,20 +166,20 @@ class _Triggered(_Retimed):
         return {**super().unused_options(source), **single}
 
     def draw(self, random: Random) -> Mapping[str, Any]:
-        return {**self._nemesis.draw(random), "when": TRIGGER}
+        return {**self.wrapped.draw(random), "when": TRIGGER}
 
     async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
         if "key" in draw:
-            return await super().choose(cluster, _of_plugin(draw, cluster.nodes))
+            return await self.wrapped.choose(cluster, _of_plugin(draw, cluster.nodes))
         nodes = self._watched or _named_by(self._targets, cluster.nodes) or cluster.nodes
-        usual_s = DOWNTIME_S if description_of(self._nemesis).has(Effect.RESTARTS) else _DURATION_S
+        usual_s = DOWNTIME_S if description_of(self.wrapped).has(Effect.RESTARTS) else _DURATION_S
         repetition = Repetition(self.interval_s, seed=0, tried=self._tried)
         trigger = Trigger(nodes, self._point, self._log, self.family, self.mean_duration_s or usual_s, repetition)
-        trigger = replace(trigger, outcomes=OfNemesis(self._nemesis).outcomes, outcome=self._outcome)
+        trigger = replace(trigger, outcomes=self.wrapped.outcomes, outcome=self._outcome)
         return {"aim": replace(trigger, departures=self._departures, includes_first_start=self._includes_first_start)}
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        return self._nemesis.toll(nodes, _of_plugin(draw, nodes)) if "key" in draw else FaultImpact()
+        return self.wrapped.toll(nodes, _of_plugin(draw, nodes)) if "key" in draw else FaultImpact()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         if "key" not in fault.draw:
@@ -212,7 +187,7 @@ class _Triggered(_Retimed):
         triggers = triggers_of(cluster)
         [hit] = [hit for hit in triggers.hits() if hit.key == fault.draw["key"]]
         limit = asyncio.get_running_loop().call_later(_HOLD_S_MAX, triggers.resume, hit.key)
-        injection = await self._nemesis.inject(cluster, replace(fault, draw=_of_plugin(fault.draw, cluster.nodes)))
+        injection = await self.wrapped.inject(cluster, replace(fault, draw=_of_plugin(fault.draw, cluster.nodes)))
         limit.cancel()
         triggers.resume(hit.key, is_alone=list(injection.nodes) == [hit.node])
         return self._described(injection, fault, hit)
@@ -221,7 +196,7 @@ class _Triggered(_Retimed):
         if "key" not in fault.draw:
             return {}
         try:
-            return await self._nemesis.heal(cluster, replace(fault, draw=_of_plugin(fault.draw, cluster.nodes)))
+            return await self.wrapped.heal(cluster, replace(fault, draw=_of_plugin(fault.draw, cluster.nodes)))
         finally:
             triggers_of(cluster).release(fault.draw["key"])
 
@@ -240,7 +215,7 @@ class _Triggered(_Retimed):
             resolved |= {"point": hit.point, "point_role": hit.role, "file": hit.file}
         if outcome:
             resolved["outcome"] = outcome
-        description = injection.description or description_of(self._nemesis, fault.draw)
+        description = injection.description or description_of(self.wrapped, fault.draw)
         action = description.action or f"Inject {self.family} into {{nodes}}"
         description = replace(description, action=f"{action} {{moment}}")
         return replace(injection, resolved={**injection.resolved, **resolved}, description=description)
@@ -254,7 +229,7 @@ class _Triggered(_Retimed):
         return f"the point `{self._point}` was not reached{state}"
 
     def _check_timing(self, draw: Mapping[str, Any]) -> None:
-        if "when" in draw or "aim" in draw or hasattr(self._nemesis, "block_of"):
+        if "when" in draw or "aim" in draw or self.wrapped.block_of:
             raise self._error("these faults already wait for a moment of their own, as with `when` or `aim`")
 
     def _check_beside(self, given: Mapping[str, Any]) -> None:
@@ -265,7 +240,7 @@ class _Triggered(_Retimed):
                 raise self._error(f"`{selector}` cannot depend on the leader, because a held node does not name it")
 
     def _check_outcome(self) -> None:
-        outcomes, is_named = OfNemesis(self._nemesis).outcomes, aimed_faults.is_point_name(self._point)
+        outcomes, is_named = self.wrapped.outcomes, aimed_faults.is_point_name(self._point)
         if outcomes == FAILED_CALL and is_named and not aimed_faults.can_fail(self._point):
             raise self._error(
                 f"point: only a write or a sync can fail, as at 'during-sync wal', read {self._point!r:.80}"
@@ -344,8 +319,7 @@ def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemes
     Raises `UsageError` for an unknown role or node.
     """
     family = nemesis.family
-    if isinstance(nemesis, MeetsSystem):
-        nemesis.meet_system(system)
+    nemesis.meet_system(system)
     spared = _named(system, family, SPARE, options.get(SPARE) or [])
     kinds = (family, *description_of(nemesis).like)
     allowed = [node.name for node in system.nodes if not any(map(node.is_spared, kinds)) and node.name not in spared]
@@ -353,8 +327,7 @@ def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemes
     nodes = [name for name in allowed if name in wanted]
     if nodes == system.names and len(system.roles) == 1:
         return nemesis
-    if isinstance(nemesis, CutsLinks):
-        nemesis.isolate_from([name for name in allowed if name not in nodes])
+    nemesis.isolate_from([name for name in allowed if name not in nodes])
     return cast(Nemesis, Aimed(nemesis, nodes, list(system.roles.values())))
 
 
@@ -370,58 +343,45 @@ def _named(system: System, family: str, option: str, raw: Any) -> list[str]:
     return [node for name in names for node in known[str(name)]]
 
 
-class Aimed:
+class Aimed(Wrapper[Nemesis]):
     """A nemesis whose faults affect only `nodes`. `roles` holds the nodes of each role.
 
     Each fault is recorded with the roles, so that checkers can count majorities from the history alone.
     """
 
     def __init__(self, nemesis: Nemesis, nodes: Sequence[str], roles: Sequence[Sequence[str]]) -> None:
+        super().__init__(nemesis)
         self.nodes = tuple(nodes)
-        self._nemesis = nemesis
         self._roles = roles
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._nemesis, name)
-
-    def meet(self, target: Target) -> None:
-        if isinstance(self._nemesis, MeetsTarget):
-            self._nemesis.meet(target)
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
         if not self.nodes:
-            raise TooFewNodes(f"{self._nemesis.family} can affect no node: all of its target nodes are spared")
-        if isinstance(self._nemesis, ChecksNodes):
-            try:
-                self._nemesis.check_nodes(self.nodes)
-            except UsageError as problem:
-                if len(self.nodes) == len(nodes):
-                    raise
-                raise type(problem)(f"{problem} (the nemesis is limited to {name_list(self.nodes)})") from None
-
-    def draw(self, random: Random) -> Mapping[str, Any]:
-        return self._nemesis.draw(random)
+            raise TooFewNodes(f"{self.wrapped.family} can affect no node: all of its target nodes are spared")
+        try:
+            self.wrapped.check_nodes(self.nodes)
+        except UsageError as problem:
+            if len(self.nodes) == len(nodes):
+                raise
+            raise type(problem)(f"{problem} (the nemesis is limited to {name_list(self.nodes)})") from None
 
     async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
-        if isinstance(self._nemesis, ChoosesLate):
-            return await self._nemesis.choose(self._part(cluster), self._restricted(draw))
-        return {}
+        return await self.wrapped.choose(self._part(cluster), self._restricted(draw))
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        return self._nemesis.toll(self.nodes, self._restricted(draw))
+        return self.wrapped.toll(self.nodes, self._restricted(draw))
 
     async def setup(self, cluster: Cluster) -> None:
-        await self._nemesis.setup(self._part(cluster))
+        await self.wrapped.setup(self._part(cluster))
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
-        injection = await self._nemesis.inject(self._part(cluster), replace(fault, draw=self._restricted(fault.draw)))
+        injection = await self.wrapped.inject(self._part(cluster), replace(fault, draw=self._restricted(fault.draw)))
         return replace(injection, resolved={**injection.resolved, ROLES: self._roles})
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
-        return await self._nemesis.heal(self._part(cluster), replace(fault, draw=self._restricted(fault.draw)))
+        return await self.wrapped.heal(self._part(cluster), replace(fault, draw=self._restricted(fault.draw)))
 
     async def teardown(self, cluster: Cluster) -> None:
-        await self._nemesis.teardown(self._part(cluster))
+        await self.wrapped.teardown(self._part(cluster))
 
     def _restricted(self, draw: Mapping[str, Any]) -> dict[str, Any]:
         restricted = {**draw, ROLES: self._roles}
@@ -433,15 +393,13 @@ class Aimed:
         return cast(Cluster, _Part(cluster, self.nodes))
 
 
-class _Part:
+class _Part(Wrapper[Cluster]):
     """A view of the cluster `whole` that lists only some of its nodes."""
 
     def __init__(self, whole: Cluster, nodes: Sequence[str]) -> None:
+        super().__init__(whole)
         self.whole = whole
         self.nodes = nodes
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self.whole, name)
 
 
 # A nemesis whose faults have different options, for the option `turns` and for scripts.
@@ -450,21 +408,21 @@ TURN = "turn"
 """The parameter of a fault that holds the index of its options."""
 
 
-class InTurn:
+class InTurn(Nemesis):
     """A nemesis that passes each fault to one of several nemeses of its family. `order` holds their indices."""
 
     def __init__(self, nemeses: Sequence[Nemesis], order: Sequence[int]) -> None:
         self.family, self.interval_s = nemeses[0].family, nemeses[0].interval_s
         self.description = description_of(nemeses[0])
-        self.load_factor = max(OfNemesis(nemesis).load_factor for nemesis in nemeses)
-        self.mean_duration_s = getattr(nemeses[0], "mean_duration_s", None)
+        self.load_factor = max(nemesis.load_factor for nemesis in nemeses)
+        self.mean_duration_s = nemeses[0].mean_duration_s
         self._nemeses = nemeses
         self._order = order
+        self._collect_needs()
 
-    @property
-    def needs(self) -> frozenset[str]:
-        """The capabilities of all the nemeses. A nemesis may know its own only after it has met the target."""
-        return frozenset().union(*(nemesis.needs for nemesis in self._nemeses))
+    def _collect_needs(self) -> None:
+        """Takes the capabilities of all the nemeses. A nemesis may know its own only after it has met the target."""
+        self.needs = frozenset().union(*(nemesis.needs for nemesis in self._nemeses))
 
     def draw(self, random: Random) -> Mapping[str, Any]:
         return self.draw_numbered(random, 1)
@@ -478,17 +436,16 @@ class InTurn:
 
     def meet(self, target: Target) -> None:
         for one in self._nemeses:
-            if isinstance(one, MeetsTarget):
-                one.meet(target)
+            one.meet(target)
+        self._collect_needs()
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
         for one in self._nemeses:
-            if isinstance(one, ChecksNodes):
-                one.check_nodes(nodes)
+            one.check_nodes(nodes)
 
     async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
         one = self._of(draw)
-        return await one.choose(cluster, draw) if isinstance(one, ChoosesLate) else {}
+        return await one.choose(cluster, draw)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         return self._of(draw).toll(nodes, draw)
@@ -535,12 +492,12 @@ def configured(nemesis: Nemesis, part: PluginSpec, system: System, make: Callabl
     of_schedule = _SHARED if has_own_lasts else (*_SHARED, LASTS)
     if shared := [name for name in of_schedule for entry in entries if name in entry]:
         raise UsageError(f"{part.name}: turns: `{shared[0]}` applies to all faults; set it next to `turns`")
-    if "when" in part.options or isinstance(nemesis, Upgrades):
+    if "when" in part.options or nemesis.meet_successor is not None:
         raise UsageError(f"{part.name}: `turns` cannot be combined with `when` or an upgrade, which order the faults")
     options = [{**part.options, **entry} for entry in entries]
     distinct = [one for place, one in enumerate(options) if one not in options[:place]]
     made = [aimed(make(PluginSpec(name=part.name, options=one)), system, one) for one in distinct]
-    return cast(Nemesis, InTurn(made, [distinct.index(one) for one in options]))
+    return InTurn(made, [distinct.index(one) for one in options])
 
 
 def _accepts(family: str, name: str) -> bool:

@@ -28,12 +28,13 @@ from pydantic import (
 from splitbrain.harness.basics import plugins, yaml_files
 from splitbrain.harness.basics.errors import PlanError, SplitbrainError, UsageError
 from splitbrain.harness.basics.options import Option, ReadAs, Record, options_of, spelled_options, why_options_misfit
+from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.basics.text import known_spelling, without_synonyms
 from splitbrain.harness.basics.units import duration_s, format_size, size_bytes
 from splitbrain.harness.basics.yaml_files import Document, Duration, Strict
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.quotas import Quotas
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history import operation
 from splitbrain.harness.history.events import Arrivals, Form
 from splitbrain.harness.images.downloads import Package
@@ -128,7 +129,7 @@ class PluginSpec(Strict):
         return {"name": self.name} | self.options if self.options else self.name
 
 
-def make_target(part: PluginSpec, **given: Any) -> Any:
+def make_target(part: PluginSpec, **given: Any) -> Target:
     """Creates a target with its options from the plan. Raises `UsageError` for an invalid option."""
     if SCENARIO in part.options:
         part = part.model_copy(update={"options": targets.system_options(part.options)})
@@ -138,7 +139,7 @@ def make_target(part: PluginSpec, **given: Any) -> Any:
     if "@" in part.name:  # etcd@3.5.1 is short for the option `version`
         name, _, version = part.name.partition("@")
         part = part.model_copy(update={"name": name, "options": {**part.options, "version": version}})
-    return call_factory(plugins.load("targets", part.name), part, **given)
+    return adapted(call_factory(plugins.load("targets", part.name), part, **given), Target)
 
 
 def call_factory(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
@@ -631,14 +632,14 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     if kind and isinstance(options[kind], Mapping):
         with suppress(UsageError):
             made = make_described("", {kind: Confidential.of(options).reveal(options[kind], in_templates=True)})
-            nodes = OfTarget(made).nodes_needed
+            nodes = made.nodes_needed
             return {"workload": str(made.workloads[0]), **({"nodes": nodes} if nodes else {})}
     return {}
 
 
 def _needed_nodes(target: Any) -> int | None:
     try:
-        return OfTarget(make_target(PluginSpec.of(target))).nodes_needed
+        return make_target(PluginSpec.of(target)).nodes_needed
     except UsageError, ValueError:  # reported when the plan is validated or resolved
         return None
 

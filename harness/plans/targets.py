@@ -36,6 +36,7 @@ from splitbrain.harness.basics.errors import PlanError, UsageError
 from splitbrain.harness.basics.options import Numeral, Record, json_text
 from splitbrain.harness.basics.text import name_list, printable
 from splitbrain.harness.basics.yaml_files import Document, Duration, Location
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.plans import capacity, inputs, syntax
 from splitbrain.harness.secrets import confidential, literals, references
 from splitbrain.harness.secrets.literals import replace_secrets, with_references
@@ -158,7 +159,7 @@ def defining_option(options: Mapping[str, Any]) -> str | None:
     return next((name for name in (PROGRAM, COMPOSE) if name in options), None)
 
 
-def make_described(name: str, options: Mapping[str, Any]) -> Any:
+def make_described(name: str, options: Mapping[str, Any]) -> Target:
     """Creates a target from the description in the option `program` or `compose`. Raises `UsageError`."""
     kind = defining_option(options) or PROGRAM
     if others := [option for option in options if option not in (kind, _VARIANT, ISOLATION, GIVEN_OPTIONS)]:
@@ -167,7 +168,8 @@ def make_described(name: str, options: Mapping[str, Any]) -> Any:
     described = {**options[kind], **chosen} if chosen else options[kind]
     if ISOLATION in options:
         described = with_protocol_option(described, ISOLATION, options[ISOLATION])
-    return plugins.load("definitions", kind)(name, described)
+    target: Target = plugins.load("definitions", kind)(name, described)
+    return target
 
 
 def is_target_file(word: str) -> bool:

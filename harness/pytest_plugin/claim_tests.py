@@ -23,7 +23,6 @@ from splitbrain.harness.batch.pool import local_processors
 from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
-from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.documents.gate import CaseDocument
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.gate import baseline, claims_file, document, scheduler, wording
@@ -200,8 +199,7 @@ class StartCluster:
                 f"the `cluster` fixture cannot simulate the real programs of {experiment.plan.target.name}: use the "
                 '`system` fixture (docs/scenarios.md), or add cluster="docker" or cluster="process" to the marker'
             )
-        if isinstance(experiment.target, Built):
-            experiment.target.build()
+        experiment.target.build()
         with with_packages(experiment) as ready:
             cluster = ready.cluster(f"pytest-{ready.plan.seed}")
             return cluster.run(lambda: _live(ready, cluster, story))

@@ -7,8 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.harness.contracts.abilities import Signal
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
-from splitbrain.harness.contracts.workload import HasConditions, Key, effects_of
+from splitbrain.harness.contracts.workload import Key, Workload, effects_of
 from splitbrain.harness.generators import Answer, Context, Generator, Pending
 from splitbrain.harness.generators.protocol import node
 from splitbrain.harness.history.events import PROBE
@@ -147,11 +146,11 @@ class Replies:
     has declined it, or has let it wait if it is `blocking`. `on_attempt` receives each operation that has ended.
     """
 
-    def __init__(self, workload: object, history: History) -> None:
+    def __init__(self, workload: Workload, history: History) -> None:
         self.on_attempt: Callable[[Attempt, bool], None] | None = None
         self._effect_of = effects_of(workload)
-        self._blocking = OfWorkload(workload).blocking
-        self._ledger = workload._ledger_of_conditions() if isinstance(workload, HasConditions) else None
+        self._blocking = workload.blocking
+        self._ledger = workload._ledger_of_conditions()
         self._justifications: Justifications | None = None
         self._history = history
         self._unread: list[Operation] = []
@@ -196,7 +195,7 @@ class Replies:
 class ProbeLog(Replies):
     """Also records each operation as a marker, which no checker of data sees."""
 
-    def __init__(self, journal: Journal, workload: object, history: History) -> None:
+    def __init__(self, journal: Journal, workload: Workload, history: History) -> None:
         super().__init__(workload, history)
         self._journal = journal
         self._ended: dict[tuple[int | None, int], tuple[Attempt, bool]] = {}

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from splitbrain.harness.contracts.workload import HasConditions, probed
+from splitbrain.harness.contracts.workload import Workload, probed
 from splitbrain.harness.generators import Answer, Context, Generator, Pending
 from splitbrain.harness.generators.protocol import NOTHING, PENDING, Liftable, lift, node
 from splitbrain.harness.history.answers import client_answers, is_refused_cas
@@ -52,7 +52,7 @@ _UNTRIED_GAPS = 10
 class LoadSoFar:
     """The requests of the load in a history, as far as they are compared."""
 
-    def __init__(self, history: History, workload: object) -> None:
+    def __init__(self, history: History, workload: Workload) -> None:
         self._history = history
         self._workload = workload
         self._answers = client_answers(history)
@@ -60,7 +60,8 @@ class LoadSoFar:
         self._end_ns = load_end_ns(history)
         self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
         self._removed = removed_nodes(history)
-        followed = workload._ledger_of_conditions().conditional if isinstance(workload, HasConditions) else ()
+        ledger = workload._ledger_of_conditions()
+        followed = ledger.conditional if ledger else ()
         self._conditions = Conditions(
             attempts.unconditional_functions(history), followed, has_probe=bool(probed(workload))
         )

@@ -18,7 +18,7 @@ from splitbrain.harness import generators
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.abilities import is_noisy
-from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.faults.timing import Until
 from splitbrain.harness.generators import (
     Context,
@@ -100,7 +100,7 @@ def _step_limit_s(experiment: Experiment) -> float:
 def _allowed_s(experiment: Experiment) -> float:
     """Returns the time that a shortfall gets to end. A short bound does not shorten it, and it is never 0."""
     stated_s = max(bound_s(experiment), patience_s(experiment))
-    return stated_s or max(RECOVERY_S, _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0))
+    return stated_s or max(RECOVERY_S, _RECOVERIES * (experiment.target.recovery_s or 0))
 
 
 def bound_s(experiment: Experiment) -> float:
@@ -108,7 +108,7 @@ def bound_s(experiment: Experiment) -> float:
     if claimed := _claimed_bounds_s(experiment):
         return max(claimed)
     is_disturbed = experiment.nemeses or is_noisy(experiment.plan.cluster.options)
-    is_default = is_disturbed and WORKS_AGAIN not in OfTarget(experiment.target).dropped_claims
+    is_default = is_disturbed and WORKS_AGAIN not in experiment.target.dropped_claims
     return experiment.plan.recovery if is_default else 0.0
 
 
@@ -129,7 +129,7 @@ class Probes:
         self._spawn = spawn
         self._clients = partial(Clients, experiment, journal, spawn, clients)
         self._load = Load()
-        operations = getattr(experiment.workload, "rate", 0) * experiment.plan.time
+        operations = (experiment.workload.rate or 0) * experiment.plan.time
         is_wanted = self._bound_s or experiment.nemeses or operations < _SHORT_LOAD
         self._is_active = bool(is_wanted) and experiment.load.has_clients
         self._running: asyncio.Task[None] | None = None
@@ -291,7 +291,7 @@ class Probes:
         continuation = Continuation(load, wait, (), fewest, awaited)
         has_requests = await self._perform(continuation, log, is_serial=False)
         # A request that blocks would wait for another, which a serial load does not send.
-        if has_requests and continuation.has_new_conflicts and not OfWorkload(self._experiment.workload).blocking:
+        if has_requests and continuation.has_new_conflicts and not self._experiment.workload.blocking:
             continuation = Continuation(load, wait, (), load.window)
             has_requests = await self._perform(continuation, log, is_serial=True)
         return continuation.errors if has_requests else []
@@ -313,7 +313,7 @@ class Probes:
     def _not_probed(self, history: History) -> Iterator[str]:
         """Says what only a probe could have compared."""
         nodes = ["nodes"] if len(self.baseline.nodes) > 1 else []
-        keys = ["keys"] if (OfWorkload(self._experiment.workload).keys or 0) > 1 else []
+        keys = ["keys"] if (self._experiment.workload.keys or 0) > 1 else []
         if not self.baseline.prober and fault_spans(history) and (nodes or keys):
             parts = " and ".join([*nodes, *keys])
             yield f"the workload has no probe, so single {parts} were not compared before and after the faults"
@@ -340,9 +340,9 @@ def _not_served_since_heal(history: History) -> list[str]:
     return [f for f in _not_served_since(history, recovery.last_heal_ns(history)) if f not in _ONCE_PER_CLIENT]
 
 
-def _never_drawn(workload: object) -> set[str]:
+def _never_drawn(workload: Workload) -> set[str]:
     """Returns the kinds of operation that have no share in a workload's mix. Only probes and final reads make them."""
-    mix = getattr(workload, "mix", None)
+    mix = workload.mix
     return {f for f, share in mix.items() if not share} if isinstance(mix, Mapping) else set()
 
 
@@ -448,7 +448,7 @@ def after_opening(experiment: Experiment, load: Generator) -> Generator:
     is_needed = any(claim.expect.options.get("before_faults") for claim in experiment.claims)
     if not (is_needed and plan.families and plan.workload.name == "set"):
         return load
-    keys = range(min(getattr(experiment.workload, "keys_to_write", 0), _SETS_MAX))
+    keys = range(min(experiment.workload.keys_to_write, _SETS_MAX))
     adds = [Operation("add", key, _FIRST_ELEMENT + key) for key in keys]
     reads = [Operation("read", key) for key in keys]
     return concat(phases(clients(adds), clients(reads)), synchronize(load))

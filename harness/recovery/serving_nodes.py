@@ -8,8 +8,7 @@ from functools import cached_property
 from itertools import compress, count, islice
 from typing import NamedTuple
 
-from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
-from splitbrain.harness.contracts.workload import FIRST_FRESH, HasProbe, Key, effects_of, probed
+from splitbrain.harness.contracts.workload import FIRST_FRESH, Key, Workload, effects_of, probed
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.events import is_silence
 from splitbrain.harness.history.history import History
@@ -49,8 +48,8 @@ class Baseline:
         workload, plan = probed(experiment.workload), experiment.plan
         self.prober = Prober(workload) if workload and workload.probe_keys() else None
         self.nodes = experiment.system.serving[: plan.concurrency]
-        self.is_known = len(self.nodes) <= 1 or OfTarget(experiment.target).every_node_serves
-        planned = OfWorkload(experiment.workload).rate * plan.time
+        self.is_known = len(self.nodes) <= 1 or experiment.target.every_node_serves
+        planned = (experiment.workload.rate or 1) * plan.time
         requests = min(max(_LOAD_SHARE * planned, _REQUESTS_MIN), _REQUESTS_MAX)
         keys_max = max(int(requests / _REQUESTS_PER_PROBE / max(len(self.nodes), 1)), 1)
         self.keys = self.prober.keys[:keys_max] if self.prober else ()
@@ -132,7 +131,7 @@ class Exchange(NamedTuple):
 class Prober:
     """Sends the probes of one run, whose values are unique."""
 
-    def __init__(self, workload: HasProbe) -> None:
+    def __init__(self, workload: Workload) -> None:
         self.keys = workload.probe_keys()
         self._workload = workload
         self._effect_of = effects_of(workload)

@@ -25,8 +25,7 @@ from typing import Any
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import NO_CLAIM, Claim
-from splitbrain.harness.contracts.optional_attributes import OfChecker
+from splitbrain.harness.contracts.checker import NO_CLAIM, Checker, Claim, checker_attributes
 from splitbrain.harness.contracts.target import TRANSACTIONAL
 from splitbrain.harness.faults.injector import FaultInjector, IfConnected
 from splitbrain.harness.generators import Answer, Context, Generator, clients, concat, phases, sleep, time_limit
@@ -39,7 +38,6 @@ from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import PHASE, READ, REPLICAS, Operation, Type
 from splitbrain.harness.observers.live_checks import Recorded
 from splitbrain.harness.plans.experiment import _CONVERGES, Experiment, patience_s, stated_bound_s
-from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.recovery.continued_load import Deferred
 from splitbrain.harness.verdicts import attempts, recovery, rule
 from splitbrain.harness.verdicts.failovers import removed_nodes
@@ -152,8 +150,8 @@ def is_unsettled(claim: Claim, judged: ClaimVerdict) -> bool:
     return is_violated or bool(judged.stats.get(checker.unseen_writes))
 
 
-def _checker(claim: Claim) -> OfChecker:
-    return OfChecker(checker_factory(claim.expect.name))
+def _checker(claim: Claim) -> Checker:
+    return checker_attributes(claim.expect.name)
 
 
 def without_bound(claim: Claim) -> Claim:

@@ -8,9 +8,8 @@ from splitbrain.harness.basics import invocation
 from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.abilities import AIMED_FAULTS, CLOCK_RATE, EXCHANGES
-from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, Nemesis
+from splitbrain.harness.contracts.nemesis import AlwaysSkipped, Nemesis
 from splitbrain.harness.contracts.system import DelaysLinks
-from splitbrain.harness.contracts.target import HasCommandSuite
 from splitbrain.harness.faults.schedules import first_start_s
 from splitbrain.harness.history.faults import STOPPING, Effect, description_of
 from splitbrain.harness.images import downloads
@@ -52,10 +51,7 @@ def check_nodes(experiment: Experiment) -> None:
 
 
 def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
-    if isinstance(nemesis, ChecksNodes):
-        nemesis.check_nodes(plan.node_names)
-    elif plan.nodes < (least := description_of(nemesis).nodes_min):
-        raise AlwaysSkipped(f"{nemesis.family} needs at least {least} nodes, but this cluster has {plan.nodes}")
+    nemesis.check_nodes(plan.node_names)
     if plan.keep_quorum and plan.nodes < 3 and description_of(nemesis).has(*STOPPING):
         raise AlwaysSkipped(
             f"{nemesis.family} with keep_quorum needs at least 3 nodes, but this cluster has {plan.nodes}: "
@@ -65,8 +61,6 @@ def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
 
 def check_commands(experiment: Experiment) -> None:
     """Raises `UsageError` if a test command cannot run, or if simulated runs would share its report."""
-    if not isinstance(experiment.target, HasCommandSuite):
-        return
     for command in experiment.target.command_suite(experiment.plan.node_names).commands:
         if experiment.plan.cluster.name != "sim" or not (command.report or "").startswith("/"):
             continue

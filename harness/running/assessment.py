@@ -24,7 +24,6 @@ from splitbrain.harness.clusters.process.agent import FOREIGN_FILES as CHANGES_O
 from splitbrain.harness.clusters.programs.configuration import EPOCH_S
 from splitbrain.harness.contracts import aimed_faults
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.protocol import MAY_HIDE_DEFECT
 from splitbrain.harness.contracts.scenario import RESULT_FILE, UNDECLARED
 from splitbrain.harness.contracts.system import system_of
@@ -55,7 +54,7 @@ from splitbrain.harness.verdicts.rule import OWN_NODE, killed_by_faults
 from splitbrain.harness.verdicts.witness import invocations_of
 
 if TYPE_CHECKING:
-    from splitbrain.harness.impact.losses import Loss
+    from splitbrain.harness.contracts.checker import Loss
 
 
 def assess(
@@ -169,7 +168,7 @@ def _with_impact(outcome: Outcome, history: History) -> Outcome:
     is_cut_off = judge.is_cut_off(history)
     checks = Checks(history, experiment.workload, experiment.budget, outcome.claims, is_cut_off=is_cut_off)
     has_one_node = len(experiment.system.nodes) == 1
-    has_no_replica = has_one_node and OfTarget(experiment.target).is_database
+    has_no_replica = has_one_node and experiment.target.is_database
     correct = partial(corrections.corrected_results, RecordedRun.of(outcome))
     is_settled = has_no_replica or has_waited(history, patience_s(experiment))
     facts = Facts(checks, has_waited=is_settled, has_one_node=has_one_node, correct=correct)
@@ -260,7 +259,7 @@ def with_warnings(outcome: Outcome) -> Outcome:
     is_explained = outcome.verdict is Verdict.FAIL and experiment.load.has_clients and not is_mute
     if outcome.verdict is not Verdict.PASS and not is_explained:
         found["certificate"] = early_certificate(experiment, folder, is_mute=is_mute)
-    reasons = OfTarget(experiment.target).claim_reasons if experiment.load.has_clients else ()
+    reasons = experiment.target.claim_reasons if experiment.load.has_clients else ()
     for number, reason in enumerate(reasons, 1):
         found[f"{_DOUBT if reason.startswith(MAY_HIDE_DEFECT) else _CLAIMS}{number}"] = reason
     found[f"{_CLAIMS}basis"] = basis_of_failure(experiment, outcome.claims)
@@ -273,7 +272,7 @@ def with_warnings(outcome: Outcome) -> Outcome:
 def basis_of_failure(experiment: Experiment, verdicts: Iterable[ClaimVerdict]) -> str:
     """Names the settings on which a failed claim rests, if the target makes that claim under the run's faults."""
     failed = {verdict.id for verdict in verdicts if verdict.verdict is Verdict.FAIL}
-    if not (failed and (basis := OfTarget(experiment.target).claim_basis)):
+    if not (failed and (basis := experiment.target.claim_basis)):
         return ""
     plan = experiment.plan
     names = {claim.expect.name for claim in experiment.offer.claims_for(plan.workload.name, plan.families)}
@@ -360,7 +359,7 @@ def _too_new(file: str | Path, valid_s: int) -> str:
 
 def _beside_target(experiment: Experiment) -> list[Path]:
     """Returns the certificate files in the target file's directory, and in the directories directly below it."""
-    folder = OfTarget(experiment.target).folder
+    folder = experiment.target.folder
     files = [file for depth in ("*", "*/*") for file in islice(folder.glob(depth), _NEIGHBOURS_MAX)] if folder else []
     return sorted(file for file in files if file.name.endswith(layers.CERTIFICATE_SUFFIXES))
 

@@ -14,15 +14,11 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Claim, Result
+from splitbrain.harness.contracts.checker import Anomaly, Checker, Claim, Result, checker_attributes
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.nemesis import leftover_notes
-from splitbrain.harness.contracts.optional_attributes import OfChecker, OfTarget
 from splitbrain.harness.contracts.target import (
     OUTDATED_PROBE,
-    HasCaveats,
-    HasCopies,
-    Replicated,
     Target,
     recorded_comparison,
     serve_reads,
@@ -52,7 +48,6 @@ from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import REPLICAS
 from splitbrain.harness.loads import rehearsal
 from splitbrain.harness.plans.experiment import Experiment, patience_s
-from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.recovery import probes
 from splitbrain.harness.recovery.settling import with_sentence, with_time_waited
@@ -98,7 +93,7 @@ def by_the_rule(experiment: Experiment, history: History, logs: Path) -> Verdict
         verdicts = [
             replace(verdict, why=advice) if verdict.verdict is Verdict.INCONCLUSIVE else verdict for verdict in verdicts
         ]
-    caveats = target.caveats(experiment.plan.node_names) if isinstance(target, HasCaveats) else []
+    caveats = target.caveats(experiment.plan.node_names)
     caveats = [*caveats, *_unobserved_nodes(experiment, history), *leftover_notes(history)]
     caveats += _unclaimed_replicas(experiment, history)
     caveats += withdrawals.promotion_notes(history)
@@ -189,7 +184,7 @@ def applicable_default_claims(experiment: Experiment, history: History) -> list[
     claims = experiment.claims
     if not plan.expect:
         claims = [claim for claim in experiment.offer.claims if claim.workload == plan.workload.name]
-    recorded -= {*OfTarget(target).dropped_claims, *(claim.expect.name for claim in claims)}
+    recorded -= {*target.dropped_claims, *(claim.expect.name for claim in claims)}
     return [
         Claim.of(name, _expectation(name, experiment, history), workload=plan.workload.name, nemeses=plan.families)
         for name in DEFAULT_CLAIMS
@@ -206,7 +201,7 @@ def _expectation(name: str, experiment: Experiment, history: History) -> Any:
         tolerated |= {family for family in experiment.plan.families if covers(tolerated, family)}
         if not tolerated.issuperset(experiment.plan.families):
             options["faults"] = sorted(tolerated.intersection(plugins.names("nemeses")))
-    if name == NO_CRASH and (expected := OfTarget(experiment.target).expected_exits):
+    if name == NO_CRASH and (expected := experiment.target.expected_exits):
         options["expected"] = list(expected)
     return {name: options} if options else name
 
@@ -397,8 +392,8 @@ def _may_be_lag(experiment: Experiment, history: History, logs: Path) -> bool:
     return lenient.verdict is not Verdict.FAIL
 
 
-def _checker(experiment: Experiment) -> OfChecker:
-    return OfChecker(checker_factory(experiment.claims[0].expect.name))
+def _checker(experiment: Experiment) -> Checker:
+    return checker_attributes(experiment.claims[0].expect.name)
 
 
 def _assuming(verdict: ClaimVerdict, assumed: Sequence[str]) -> ClaimVerdict:
@@ -435,7 +430,7 @@ def _has_dropped_comparison(experiment: Experiment) -> bool:
 
 def _unread_standbys(experiment: Experiment, history: History) -> str:
     plan, target = experiment.plan, experiment.target
-    may_have_standbys = plan.nodes > 1 and isinstance(target, HasCopies) and not isinstance(target, Replicated)
+    may_have_standbys = plan.nodes > 1 and target.own_copies is not None and target.replica is None
     is_compared = experiment.recording.compares_copies or recorded_comparison(history)
     if is_compared or not (may_have_standbys and experiment.load.has_clients):
         return ""
@@ -445,7 +440,7 @@ def _unread_standbys(experiment: Experiment, history: History) -> str:
 
 
 def _outdated_probe(experiment: Experiment) -> str:
-    if not (experiment.load.has_clients and OUTDATED_PROBE in OfTarget(experiment.target).claim_reasons):
+    if not (experiment.load.has_clients and OUTDATED_PROBE in experiment.target.claim_reasons):
         return ""
     return "an earlier release probed the servers and did not look for standbys, so a standby may lack data"
 

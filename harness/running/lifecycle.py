@@ -19,10 +19,8 @@ from splitbrain.harness.basics.errors import HarnessError, HealError, NodeError,
 from splitbrain.harness.basics.randomness import BranchingStreams
 from splitbrain.harness.contracts.abilities import ImitatedClocks, Pacer, Signal, changes_of
 from splitbrain.harness.contracts.cluster import Cluster, Reseeds, RunsCommands, SupervisedCluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.system import Command, Finished
-from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.contracts.workload import effects_of
 from splitbrain.harness.documents.run_directory import Epoch, RunFolder
 from splitbrain.harness.faults import distant_clients
@@ -265,11 +263,11 @@ class _Lifecycle:
     def _clients(self, in_force: InForce, takeovers: Takeovers, spawn: Spawn) -> Callable[[str], Any]:
         """Returns a function that creates a client for a node, in that node's region."""
         experiment, plan = self.experiment, self.experiment.plan
-        may_retire = OfTarget(experiment.target).promotion is not None
+        may_retire = experiment.target.promotion is not None
         cluster = cast("Cluster", Fenced(self.cluster, in_force)) if may_retire else self.cluster
         views = distant_clients.views(cluster, experiment.layout, experiment.system.serving, in_force, spawn)
 
-        keeps_position = OfWorkload(experiment.workload).finishes_every_client
+        keeps_position = experiment.workload.finishes_every_client
 
         def bound_to(home: str, node: str) -> Any:
             client = experiment.target.client(plan.workload.name, views[node], home)
@@ -299,8 +297,7 @@ class _Lifecycle:
         if copies := copies_of(self.experiment, self.cluster):
             return await compare_copies(self.experiment, self.cluster, copies, history)
         target, system = self.experiment.target, self.experiment.system
-        assert isinstance(target, Replicated), "only scheduled for replicated targets"
-        holders = system.select(OfTarget(target).replica_nodes) or system.serving
+        holders = system.select(target.replica_nodes) or system.serving
         nodes = [node for node in holders if node not in retired_nodes(history)]
         may_extend = self.experiment.plan.extend > 0
         left_s = time_for_replicas_s(self.experiment, history)
@@ -357,7 +354,7 @@ class _Lifecycle:
     async def _collect_logs(self) -> None:
         await self.cluster.collect_logs(self.folder.logs)
         target, files = self.experiment.target, self.cluster.files
-        if isinstance(target, WritesLogs) and files is not None:
+        if files is not None:
             for node in self.cluster.nodes:
                 for path in target.log_files:
                     with suppress(NodeError):  # it was never written

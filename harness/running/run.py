@@ -24,7 +24,7 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts import client
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.protocol import ACCEPTED, PROBE
-from splitbrain.harness.contracts.target import Built, Replicated
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run import EarlierResult, EarlierStats, Finding, RunStats, is_about
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -263,7 +263,7 @@ def _as_recorded(experiment: Experiment, folder: RunFolder) -> Experiment:
     if recording.settings:
         experiment = resolve(experiment.plan.model_copy(update=recording.settings))
     plan, claims = experiment.plan, experiment.claims
-    if not (recording.compares_copies or plan.expect or isinstance(experiment.target, Replicated)):
+    if not (recording.compares_copies or plan.expect or experiment.target.replica is not None):
         claims = [claim for claim in claims if claim.expect.name != "replicas-agree"] or claims
     awaits_every_node = not recording.may_excuse_lag or (
         folder.history.exists() and has_waited(History.read(folder.history), time_to_recover_s(plan, experiment.target))
@@ -295,7 +295,7 @@ _LIMIT_S = 600.0
 """The time after which probing is given up. It includes the wait for servers that are slow to start."""
 
 
-class Probe:
+class Probe(Workload):
     """The workload of the run that probes: one operation, in which the target's protocol tries its requests."""
 
     name: ClassVar[str] = PROBE
@@ -310,9 +310,6 @@ class Probe:
 
     def final(self) -> Generator:
         return lift(None)
-
-    def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        return {}
 
 
 def probed(experiment: Experiment, rehearse: Rehearse) -> Experiment:
@@ -399,8 +396,7 @@ def record(
 ) -> Stop | None:
     """Records the history in `folder`. For simulated programs, the harness runs inside the simulation."""
     client.remember_token("")
-    if isinstance(experiment.target, Built):
-        experiment.target.build()
+    experiment.target.build()
     if not issubclass(experiment.cluster_class, SupervisedCluster):
         with with_packages(experiment) as ready:
             return run_on_cluster(ready, folder, progress, watched)

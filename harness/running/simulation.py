@@ -32,7 +32,6 @@ from splitbrain.harness.clusters.programs.supervisor import Supervisor, providin
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.system import system_of
-from splitbrain.harness.contracts.target import HasCommandSuite
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.images.downloads import COMPLETE, cache_directory
 from splitbrain.harness.loads.clients import load_class
@@ -112,7 +111,7 @@ def simulate(
             settings |= {"disk_log": str(experiment.disk_log)} if experiment.disk_log else {}
             began_ns = time.time_ns()
             output = home / run.output.name
-            logged = {"output": str(output), "log_files": list(getattr(ready.target, "log_files", ()))}
+            logged = {"output": str(output), "log_files": list(ready.target.log_files)}
             simulation = Simulation(experiment, home, {**configuration, **logged, **settings})
             outputs = [output, home / inner_harness.PROGRESS_FILE, home / _HARNESS_LOG]
             report = cache.record_or_reuse(simulation, partial(_supervise, reader), outputs)
@@ -230,7 +229,7 @@ def _with_temporary_files_on_disk(node: dict[str, Any], needs: frozenset[str]) -
 
 def _commands_s(experiment: Experiment) -> float:
     """Returns the virtual time that the target's test commands may take before, during and after the load."""
-    if not isinstance(experiment.target, HasCommandSuite):
+    if not experiment.target.may_have_commands:
         return 0.0
     return 3 * experiment.target.command_suite(experiment.plan.node_names).timeout_s
 

@@ -10,9 +10,8 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Claim, Expectation
+from splitbrain.harness.contracts.checker import Anomaly, Claim, Expectation, checker_attributes
 from splitbrain.harness.contracts.client import COUNT_FIELD
-from splitbrain.harness.contracts.optional_attributes import OfChecker, OfTarget
 from splitbrain.harness.contracts.protocol import PERMITTED_LOSS
 from splitbrain.harness.contracts.target import recorded_comparison
 from splitbrain.harness.documents.run import RunStats
@@ -24,7 +23,6 @@ from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import NEMESIS, REPLICAS, WRONG_ANSWER, Operation, Type
 from splitbrain.harness.observers.network import Unconnected
 from splitbrain.harness.plans.experiment import Experiment, patience_s
-from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.recovery.settling import with_sentence
 from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.verdicts.failovers import retired_nodes, retirements
@@ -159,7 +157,7 @@ def _shortened_comparison_ns(checker: str, run: RecordedRun, stalls: Stalls) -> 
     The final reads and the probes make up for stalls by themselves.
     """
     events = [op for op in nemesis_ops(run.history) if op.f == REPLICAS]
-    if len(events) < 2 or not (checker == "replicas-agree" or OfChecker(checker_factory(checker)).judges_final_reads):
+    if len(events) < 2 or not (checker == "replicas-agree" or checker_attributes(checker).judges_final_reads):
         return None
     settled_ns, allowed_ns = phase_marks(run.history)["settle"].time, patience_s(run.experiment) * 1e9
     waited_ns = events[-1].time - settled_ns
@@ -235,8 +233,8 @@ def without_unpromised(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verd
     that is how a gate checks the default claims.
     """
     experiment = run.experiment
-    is_by_protocol = bool(OfTarget(experiment.target).claim_basis)
-    if OfTarget(experiment.target).standbys_follow or (experiment.plan.expect and not is_by_protocol):
+    is_by_protocol = bool(experiment.target.claim_basis)
+    if experiment.target.standbys_follow or (experiment.plan.expect and not is_by_protocol):
         return Verdicts(claims)
     about_replicas = (claim for claim in claims if Expectation.parse(claim.expect).name in _ABOUT_REPLICAS)
     reasons = {claim.id: reason for claim in about_replicas if (reason := _waiver(claim, run.history))}
@@ -284,7 +282,7 @@ def for_separate_copies(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Ver
     The run counts as an outage, so that runs in which the copies happen to agree cannot make up for it.
     """
     violated = [claim for claim in claims if is_violated(claim) and claim.id not in DEFAULT_CLAIMS]
-    if not (violated and OfTarget(run.experiment.target).may_be_single and Unconnected.read(run.folder)):
+    if not (violated and run.experiment.target.may_be_single and Unconnected.read(run.folder)):
         return Verdicts(claims)
     # A fault may have exposed a real defect of the server. Its proof could still mix the copies, so it waits too.
     if not any(_holds_on_each_node(violated, run, part) for part in (run.history, _before_faults(run.history))):
@@ -340,7 +338,7 @@ def after_permitted_losses(claims: Sequence[ClaimVerdict], run: RecordedRun) -> 
 def _promised_by_vendor(run: RecordedRun) -> set[str]:
     """Returns the checkers of the claims about data that follow from the servers' settings."""
     experiment = run.experiment
-    if not OfTarget(experiment.target).claim_basis:
+    if not experiment.target.claim_basis:
         return set()
     claims = experiment.offer.claims_for(experiment.plan.workload.name, experiment.plan.families)
     return {claim.expect.name for claim in claims}.difference(DEFAULT_CLAIMS)

@@ -384,7 +384,7 @@ def _with_patient_clients(profile: Profile, plan: Plan) -> Plan:
 
 
 def _keys(workload: PluginSpec, plan: Plan) -> int:
-    keys = getattr(make("workloads", workload, concurrency=plan.concurrency), "keys", None)
+    keys = make("workloads", workload, concurrency=plan.concurrency).keys
     return keys if isinstance(keys, int) else 1
 
 

@@ -15,7 +15,6 @@ from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import NO_CLAIM, Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.workload import Workload, traits_of
 from splitbrain.harness.documents.comparison import HighestLoads
 from splitbrain.harness.history.answers import client_answers
@@ -137,7 +136,7 @@ class Subject:
 
     @property
     def has_rate(self) -> bool:
-        return traits_of(self.experiment.workload).has_clients and hasattr(self.experiment.workload, "rate")
+        return traits_of(self.experiment.workload).has_clients and self.experiment.workload.rate is not None
 
     @property
     def claim_id(self) -> str:
@@ -430,7 +429,7 @@ def contended_rate_on(cluster: str) -> float:
 
 def contended_loads(workload: Workload) -> list[dict[str, Any]]:
     """Returns sets of options for a transactional workload, without the rate."""
-    mix = {step: _READS if step == "r" else _WRITES for step in OfWorkload(workload).mix or ()}
+    mix = {step: _READS if step == "r" else _WRITES for step in workload.mix or ()}
     return [{**shape, "mix": mix} for shape in _SHAPES]
 
 

@@ -13,7 +13,6 @@ from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts.abilities import Dependency, DisruptsDependencies
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import is_led
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_files import LinkDocument, MeasuringReport
@@ -148,7 +147,7 @@ class Instruments:
             dict(self._timers_s),
             _durations_s(self.experiment, outcome.history) | _start_s(outcome),
             self._spent(outcome, outcome.history, report.get("activity")),
-            list(OfTarget(self.experiment.target).operator_commands),
+            list(self.experiment.target.operator_commands),
             self.experiment.load.has_clients,
             failovers(outcome.history) is not None,
             next(iter(waits(outcome.history)), None),

@@ -15,10 +15,8 @@ from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.contracts.aimed_faults import FAILED_CALL
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import NodeService, System, system_of
-from splitbrain.harness.contracts.target import MeetsWorkload, Target, Trial
+from splitbrain.harness.contracts.target import Target, Trial
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.history.faults import Effect, covered_families, covers, installed_description
 from splitbrain.harness.plans import capacity
@@ -174,7 +172,7 @@ def menu(
     is_limited = not only and has_capacity(target, bounds.nodes)
     if is_limited:
         missing["limits"] = "it serves only as a trigger of overload"
-    names = OfTarget(target).node_names or numbered(bounds.nodes or 0)
+    names = target.node_names or numbered(bounds.nodes or 0)
     system = system_of(target, names) if names else None
     if system:
         layout_of(bounds.regions, system)  # reports a wrong layout
@@ -201,14 +199,14 @@ def menu(
         trials,
         missing,
         loads={workload: loads(target, workload) for workload in regimes},
-        recovery_s=OfTarget(target).recovery_s or None,
+        recovery_s=target.recovery_s or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
         racing={workload: racing(target, workload) for workload in regimes},
         timed={
             name: [covered_families(one.nemeses, named or ()) for one in claims[name] if is_timed(one)]
             for name in regimes
         },
-        variants=[one for one in OfTarget(target).variants if _keeps_claims(own_offer, asked, one)],
+        variants=[one for one in target.variants if _keeps_claims(own_offer, asked, one)],
         cluster=cluster_type,
         system=system,
         detects={workload: detected(workload) for workload in regimes},
@@ -216,23 +214,23 @@ def menu(
         is_standalone=bool(offer.standalone)
         and not bounds.nodes
         and not (only and only.expect.name == "replicas-agree"),
-        reuses_disks=bool(OfTarget(target).reuse_disks) and issubclass(cluster_type, SupervisedCluster),
-        may_reuse_disks=OfTarget(target).reuse_disks is None and issubclass(cluster_type, SupervisedCluster),
+        reuses_disks=bool(target.reuse_disks) and issubclass(cluster_type, SupervisedCluster),
+        may_reuse_disks=target.reuse_disks is None and issubclass(cluster_type, SupervisedCluster),
         large_values=[name for name in large_value_workloads(target) if name in regimes],
         can_inject=injectable,
         refusal=injectable.refusal,
         has_capacity=is_limited,
         of_overload=of_overload,
         has_programs=not isinstance(target.service, NodeService),
-        deletions=OfTarget(target).deletions,
-        has_promotion=OfTarget(target).promotion is not None,
-        is_database=OfTarget(target).is_database,
+        deletions=target.deletions,
+        has_promotion=target.promotion is not None,
+        is_database=target.is_database,
     )
 
 
 def has_capacity(target: Target, nodes: int | None) -> bool:
     """Returns whether a target gives a capacity to one of its nodes."""
-    names = OfTarget(target).node_names or numbered(nodes or Plan.model_fields["nodes"].default)
+    names = target.node_names or numbered(nodes or Plan.model_fields["nodes"].default)
     return bool(capacity.of_nodes(system_of(target, names)))
 
 
@@ -258,15 +256,13 @@ class _Injectable:
 
     def _refusal(self, fault: PluginSpec, nodes: int) -> str:
         if nodes not in self._systems:
-            self._systems[nodes] = system_of(self._target, OfTarget(self._target).node_names or numbered(nodes))
+            self._systems[nodes] = system_of(self._target, self._target.node_names or numbered(nodes))
         system = self._systems[nodes]
         try:
             fault = with_nodes(fault, layout_of(self._regions, system), system)
             nemesis = aimed(make("nemeses", fault), system, fault.options)
-            if isinstance(nemesis, MeetsTarget):
-                nemesis.meet(self._target)
-            if isinstance(nemesis, ChecksNodes):
-                nemesis.check_nodes(system.names)
+            nemesis.meet(self._target)
+            nemesis.check_nodes(system.names)
         except UsageError as problem:
             return str(problem)
         reasons = (self._capabilities.get(need, "the cluster does not support it") for need in sorted(nemesis.needs))
@@ -356,11 +352,10 @@ def _missing(target: Target, offer: Offer, cluster: PluginSpec, named: Collectio
         reasons = [
             why for need in sorted(nemesis.needs) if (why := capabilities.get(need, "it does not support this fault"))
         ]
-        if isinstance(nemesis, MeetsTarget):
-            try:
-                nemesis.meet(target)
-            except Unsupported as refusal:
-                reasons.append(str(refusal))
+        try:
+            nemesis.meet(target)
+        except Unsupported as refusal:
+            reasons.append(str(refusal))
         if reasons:
             found[family] = reasons[0]
     return found
@@ -405,7 +400,7 @@ def loads(target: Target, workload: str) -> list[dict[str, Any]]:
     the transaction length. No variant adds an operation to the default mix.
     """
     usual = make("workloads", PluginSpec(name=workload), concurrency=CLIENTS)
-    keys, mix = getattr(usual, "keys", None), getattr(usual, "mix", None)
+    keys, mix = usual.keys, usual.mix
     shares = {f: share for f, share in mix.items() if share} if isinstance(mix, Mapping) else {}
     candidates: list[list[dict[str, Any]]] = [
         [{"keys": fewer} for fewer in (keys // 2, keys // 5) if fewer] if isinstance(keys, int) else [],
@@ -425,7 +420,7 @@ def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
 
     A workload lists options there if its default load can hide a kind of defect.
     """
-    listed = getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "revealing", ())
+    listed = make("workloads", PluginSpec(name=workload), concurrency=CLIENTS).revealing
     return [dict(one) for one in listed if is_accepted(target, PluginSpec(name=workload, options=one))]
 
 
@@ -437,7 +432,7 @@ def racing(target: Target, workload: str) -> dict[str, Any]:
 
 def detected(workload: str) -> tuple[str, ...]:
     """Returns the symptoms that a workload lists in its attribute `detects`."""
-    return tuple(getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "detects", ()))
+    return tuple(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS).detects)
 
 
 def by_sight_of_losses(workloads: Iterable[str]) -> list[str]:
@@ -454,8 +449,7 @@ def is_accepted(target: Target, part: PluginSpec, clients: int = CLIENTS) -> boo
     """Returns whether both the workload and the target accept the workload's options."""
     try:
         made = make("workloads", part, concurrency=clients)
-        if isinstance(target, MeetsWorkload):
-            target.meet(made)
+        target.meet(made)
     except UsageError:
         return False
     return True

@@ -27,7 +27,6 @@ from splitbrain.harness.batch.judged_run import Job
 from splitbrain.harness.batch.pool import WorkerDied
 from splitbrain.harness.batch.runner import Steps
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Bug, Target, Trial
 from splitbrain.harness.documents.commands import BugSearches, DetectionDocument, LostTask, SelftestDocument, TrialRuns
 from splitbrain.harness.gate import claims_file, scheduler
@@ -217,11 +216,7 @@ def subjects(only: Sequence[str] = ()) -> dict[str, Target]:
     unknown, and `UsageError` if a target in `only` has no trials.
     """
     made = {name: _created(name) for name in (only or plugins.names("targets"))}
-    found = {
-        name: target
-        for name, target in made.items()
-        if OfTarget(target).trials and not hasattr(target.service, "daemons")
-    }
+    found = {name: target for name, target in made.items() if target.trials and not hasattr(target.service, "daemons")}
     if missing := [name for name in only if name not in found]:
         raise UsageError(f"{missing[0]} has no self-test trials for the simulator; choose from {', '.join(subjects())}")
     return found
@@ -254,13 +249,13 @@ def tasks(
 def planted_bugs(only: Sequence[str], only_bugs: Sequence[str], nodes: Mapping[str, Any]) -> list[BugRow]:
     """Returns the selected bugs, except `unreachable` ones. Raises `UsageError` for an unknown bug or target."""
     found = subjects(only)
-    every = {bug.name for target in found.values() for bug in OfTarget(target).bugs}
+    every = {bug.name for target in found.values() for bug in target.bugs}
     if strange := [name for name in only_bugs if name not in every]:
         raise UnknownName(no_such("bug", strange[0], every))
     return [
         BugRow(name, bug)
         for name, target in found.items()
-        for bug in OfTarget(target).bugs
+        for bug in target.bugs
         if (not only_bugs or bug.name in only_bugs) and not _unreachable(bug, nodes)
     ]
 
@@ -274,7 +269,7 @@ def unreachable(only: Sequence[str], nodes: Mapping[str, Any]) -> list[str]:
     return [
         f"{name} {bug.name}"
         for name, target in subjects(only).items()
-        for bug in OfTarget(target).bugs
+        for bug in target.bugs
         if _unreachable(bug, nodes)
     ]
 

@@ -11,8 +11,9 @@ from itertools import compress, groupby
 from typing import TYPE_CHECKING, Any, Self
 
 from splitbrain.harness.contracts.aimed_faults import IN_FIRST_START, is_at_request
+from splitbrain.harness.contracts.checker import Checker
 from splitbrain.harness.contracts.nemesis import is_interception
-from splitbrain.harness.contracts.workload import HasConditions, Ledger
+from splitbrain.harness.contracts.workload import Ledger
 from splitbrain.harness.history.answers import (
     CHARS_MAX,
     Answers,
@@ -168,7 +169,7 @@ def _overlapping(answers: Answers, start_ns: int, end_ns: int) -> Sequence[int]:
 # usually refuses. An error such as "no quorum" is no service, even for an item that is sold out.
 
 
-class CountsTrueRefusals:
+class CountsTrueRefusals(Checker):
     """A checker of service. Without a workload, as for a history file, a refusal must name the current value."""
 
     _workload: Workload | None = None
@@ -187,11 +188,10 @@ class CountsTrueRefusals:
         return replace(answers, served=bytearray(is_served or event in refusals for event, is_served in rows))
 
 
-def true_refusals(history: History, workload: object) -> set[int]:
+def true_refusals(history: History, workload: Workload | None) -> set[int]:
     """Returns the indices of their invocations."""
-    if not isinstance(workload, HasConditions):
+    if workload is None or (ledger := workload._ledger_of_conditions()) is None:
         return set()
-    ledger = workload._ledger_of_conditions()
     declined = dict(_declined(history, ledger.conditional))
     justified = _justified(history, ledger, declined) if declined else set()
     usual = _usual_wordings(history, declined, justified)

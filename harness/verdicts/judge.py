@@ -7,15 +7,23 @@ import traceback
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol
 
 from splitbrain.harness.basics import options, plugins
 from splitbrain.harness.basics.errors import SplitbrainError, UnknownName, UsageError
-from splitbrain.harness.basics.plugins import printed_checker_name
+from splitbrain.harness.basics.plugins import adapted, printed_checker_name
 from splitbrain.harness.basics.text import did_you_mean
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import TIMED, Anomaly, Budget, Checker, Claim, Expectation, ReadsLogs, Result
-from splitbrain.harness.contracts.optional_attributes import OfChecker
+from splitbrain.harness.contracts.checker import (
+    TIMED,
+    Anomaly,
+    Budget,
+    Checker,
+    Claim,
+    Expectation,
+    Result,
+    checker_attributes,
+)
 from splitbrain.harness.contracts.workload import FLOW_OPTION, Workload, select_flow, separate_flow
 from splitbrain.harness.history.answers import CHARS_MAX, Answers, client_answers, error_text, most_common_error
 from splitbrain.harness.history.events import (
@@ -172,29 +180,11 @@ def judge(
     checks: dict[str, _Check] = {}
     for place, (key, (name, flow, checker)) in enumerate(waiting.items(), 1):
         reserved = budget.seconds * min(0.5, RESERVED_SHARE * (len(waiting) - place))
-        judging = checker if planned.awaits_every_node else _excusing_lag(checker)
+        judging = checker if planned.awaits_every_node else checker._excusing_lag()
         if tested[flow].is_cut_short:
             judging = CutOff(name, judging)
         checks[key] = _check(judging, selected[flow], budget, deadline - time.monotonic() - reserved)
     return [_verdict(claim, checker, checks[key], tested[flow]) for key, claim, flow, checker in made]
-
-
-@runtime_checkable
-class _DependsOnWorkload(Protocol):
-    """A checker that builds on the other checkers of a workload, for example to find its lost writes."""
-
-    def _for_workload(self, workload: Workload) -> Checker: ...
-
-
-@runtime_checkable
-class _CanExcuseLag(Protocol):
-    """A checker that blames a single node for a missing write, unless it is told that nobody waited for that node."""
-
-    def _excusing_lag(self) -> Checker: ...
-
-
-def _excusing_lag(checker: Checker) -> Checker:
-    return checker._excusing_lag() if isinstance(checker, _CanExcuseLag) else checker
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,10 +218,8 @@ def _checker(
     flow, given = separate_flow(_options(expect, workload), workload)
     if why := options.why_options_misfit(printed_checker_name(expect.name), factory, (), given):
         raise UsageError(why)
-    checker = factory(**given)
-    if isinstance(checker, _DependsOnWorkload):
-        checker = checker._for_workload(workload)
-    return flow, checker.with_logs(logs) if logs is not None and isinstance(checker, ReadsLogs) else checker
+    checker = adapted(factory(**given), Checker)._for_workload(workload)
+    return flow, checker.with_logs(logs) if logs is not None and checker.with_logs else checker
 
 
 def _check(checker: Checker, history: History, budget: Budget, seconds: float) -> _Check:
@@ -252,7 +240,7 @@ def _verdict(claim: Claim, checker: Checker, check: _Check, tested: Coverage) ->
     verdict, why = result.verdict, result.why or _reason(result)
     if claim.expect.negated:
         verdict, why = _opposite(printed_checker_name(claim.expect.name), verdict, why)
-    needs_service = not (claim.expect.negated or OfChecker(checker).covered_by_invocations)
+    needs_service = not (claim.expect.negated or checker.covered_by_invocations)
     if not (claim.expect.negated and verdict is Verdict.PASS):  # the violation is all the evidence that it needs
         verdict, why = rule.decide(verdict, why, tested, needs_service=needs_service)
     if flow := claim.expect.options.get(FLOW_OPTION):
@@ -490,7 +478,7 @@ class Checks:
     def prepared(self, name: str, options: Mapping[str, object] | None = None) -> tuple[Checker, History]:
         """Returns a checker with the options that the workload sets, and the part of the history that it judges."""
         flow, given = separate_flow({**self.workload.checker_options(name), **(options or {})}, self.workload)
-        checker = plugins.load("checkers", name)(**given)
+        checker = adapted(plugins.load("checkers", name)(**given), Checker)
         if isinstance(checker, CountsTrueRefusals):
             checker = checker._for_workload(self.workload)
         return checker, select_flow(self.history, flow)
@@ -498,7 +486,7 @@ class Checks:
 
 def statistic_of(checker: str, measure: str) -> Sequence[str] | None:
     """Returns the path of the statistic in which a checker reports a standard measure, if it does."""
-    return OfChecker(plugins.load("checkers", checker)).measures.get(measure)
+    return checker_attributes(checker).measures.get(measure)
 
 
 # What a run proves if a quota, a budget, an interrupt or an error has cut it off: only what no time could undo.
@@ -524,14 +512,14 @@ def has_final_reads(history: History) -> bool:
 
 
 @dataclass(frozen=True, slots=True)
-class CutOff:
+class CutOff(Checker):
     """The checker `name`, for the history of a run that was cut off."""
 
     name: str
     checker: Checker
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        traits = OfChecker(self.checker)
+        traits = self.checker
         is_timed = self.name.replace("_", "-") in (*TIMED, WORKS_AGAIN)
         if is_timed and not traits.judges_final_reads:  # the last requests had no chance to be answered
             result = self.checker.check(history, budget=budget)
@@ -542,7 +530,7 @@ class CutOff:
         return self.checker.check(history, budget=budget)
 
 
-def _lasting(result: Result, traits: OfChecker) -> Result:
+def _lasting(result: Result, traits: Checker) -> Result:
     """Withdraws the provisional anomalies, and with them the statistics that count them."""
     provisional = traits.provisional_anomalies
     lasting = [anomaly for anomaly in result.anomalies if provisional is not None and anomaly.type not in provisional]

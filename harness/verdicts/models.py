@@ -73,7 +73,7 @@ class StoredTest:
 
 
 @dataclass(frozen=True, slots=True)
-class Translating:
+class Translating(Checker):
     """A checker wrapper that converts Maelstrom's `broadcast` and `echo` operations for a set or echo checker."""
 
     checker: Checker
@@ -211,7 +211,7 @@ def _made(name: str, options: Mapping[str, Any]) -> Checker:
     if why := basics_options.why_options_misfit(printed_checker_name(name), factory, (), options):
         raise UsageError(why)
     try:
-        checker: Checker = factory(**options)
+        checker = plugins.adapted(factory(**options), Checker)
     except TypeError as problem:  # an option has a type that the plugin did not expect or validate
         raise UsageError(f"invalid options {dict(options)} for {printed_checker_name(name)}: {problem}") from problem
     return checker

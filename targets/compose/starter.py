@@ -11,7 +11,7 @@ from typing import Any
 
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import PlanError, SplitbrainError
-from splitbrain.harness.contracts.protocol import FindsLogin, KnowsImages, OfProtocol
+from splitbrain.harness.contracts.protocol import WireProtocol
 from splitbrain.harness.contracts.service_settings import Command, Mounted, ServiceSettings
 from splitbrain.harness.contracts.system import ALL_FAULTS
 from splitbrain.harness.plans.targets import Database, Front, Starter
@@ -30,7 +30,7 @@ from splitbrain.targets.compose.project import (
     validate_settings,
 )
 from splitbrain.targets.target_files.field_types import split_command
-from splitbrain.targets.target_files.protocol import PROTOCOL_KIND, create_protocol
+from splitbrain.targets.target_files.protocol import PROTOCOL_KIND, create_protocol, protocol_attributes
 from splitbrain.targets.target_files.sections import expand_api_shorthand
 
 _TESTS = re.compile(r"(?:.*[-_.])?(?:(?:load|smoke)?test(?:s|er)?|e2e|integration|acceptance|smoke|k6)(?:[-_.]runner)?")
@@ -187,16 +187,16 @@ _TOOLS = (
 class Software:
     """What a protocol says about the programs and images that speak it."""
 
-    factory: object
+    factory: WireProtocol
     port: int
 
     @property
     def server_names(self) -> Sequence[str]:
-        return self.factory.server_names if isinstance(self.factory, KnowsImages) else ()
+        return self.factory.server_names
 
     @property
     def proxy_ports(self) -> Mapping[str, int]:
-        return self.factory.proxy_ports if isinstance(self.factory, KnowsImages) else {}
+        return self.factory.proxy_ports
 
     @property
     def names(self) -> Sequence[str]:
@@ -262,9 +262,9 @@ def _add(
     roles: Roles, software: Software, name: str, service: Service, node: ServiceSettings, names: Sequence[str]
 ) -> None:
     """Adds a server or a proxy, whichever of them `names` means. A proxy often takes over the port of its servers."""
-    stated = OfProtocol(software.factory).client_ports(node)
+    stated = software.factory.client_ports(node)
     if stated is None or stated:  # only a run needs the login, but reading it completes `node.unread`
-        OfProtocol(software.factory).login_in_files(node)
+        software.factory.login_in_files(node)
     roles.settings[name] = node
     roles.without_port += [name] * (stated is None)
     if proxy := _matching(software.proxy_ports, names):
@@ -289,13 +289,12 @@ def _only_runs_tools(commands: Sequence[Command]) -> bool:
 def _may_listen(software: Software, service: Service, node: ServiceSettings) -> bool:
     """Returns whether a service declares no port, or one of the protocol's."""
     declared = declared_ports(service)
-    stated = OfProtocol(software.factory).client_ports(node) or ()
+    stated = software.factory.client_ports(node) or ()
     return not declared or not {software.port, *software.proxy_ports.values(), *stated}.isdisjoint(declared)
 
 
 def _has_login(software: Software, node: ServiceSettings) -> bool:
-    factory = software.factory
-    return isinstance(factory, FindsLogin) and bool(factory.login_of(node.environment, node.command))
+    return bool(software.factory.login_of(node.environment, node.command))
 
 
 def _matching(patterns: Iterable[str], names: Sequence[str]) -> str | None:
@@ -322,7 +321,7 @@ def databases(services: Mapping[str, Service], file: ComposeFile) -> list[Databa
 def _software() -> Iterator[tuple[str, Software]]:
     for protocol in plugins.names(PROTOCOL_KIND):
         try:
-            yield protocol, Software(plugins.load(PROTOCOL_KIND, protocol), create_protocol(protocol, {}).port)
+            yield protocol, Software(protocol_attributes(protocol), create_protocol(protocol, {}).port)
         except SplitbrainError:  # a third party's protocol may be broken, or have required options
             continue
 

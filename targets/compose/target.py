@@ -117,7 +117,6 @@ class Compose(Described):
         return logins_of(described.get("client"), _configured(described))
 
     def upgraded(self) -> Compose | None:
-        """See `harness.contracts.target.HasUpgrade`."""
         if not self._upgraded:
             return None
         services = {**self._described["services"], **self._described["upgraded"]}

@@ -11,7 +11,7 @@ from splitbrain.checkers.replica_reads import NAME, PRIMARY, REPLICA, Level, wea
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.target import AskPosition, Copies, Position
-from splitbrain.harness.history.operation import OfClient, Operation
+from splitbrain.harness.history.operation import Operation, state_of
 from splitbrain.targets.protocols.access import Address
 
 # The servers that hold a copy of the data, as a probe finds them and the plan stores them.
@@ -143,7 +143,7 @@ class ReplicaReadsClient:
 
     @property
     def server(self) -> str | None:
-        return self._read_from or OfClient(self._writer).server
+        return self._read_from or state_of(self._writer).server
 
     async def open(self) -> None:
         """Connects to nothing yet, because a replica serves reads even while there is no primary."""
@@ -199,7 +199,7 @@ class LocalReads:
 
     @property
     def server(self) -> str | None:
-        return OfClient(self._used).server
+        return state_of(self._used).server
 
     async def open(self) -> None:
         """Does nothing, because the client connects on demand. It uses two nodes, and either of them may be down."""

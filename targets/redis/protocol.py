@@ -589,7 +589,6 @@ async def evicting_servers(access: Access, addresses: Sequence[Address]) -> list
 
 
 async def find_eviction(access: Access, addresses: Sequence[Address]) -> str | None:
-    """See `harness.contracts.protocol.Evicts`."""
     statistics = await asyncio.gather(*(_info(access, address, "stats") for address in addresses))
     for address, counted in zip(addresses, statistics, strict=True):
         if counted.get("evicted_keys", "0") != "0":

@@ -1,7 +1,6 @@
 """The behaviour that target files and compose files share: clients, claims, readiness and finding the leader."""
 
 import asyncio
-import json
 import re
 import sys
 from collections import Counter
@@ -18,14 +17,19 @@ from splitbrain.harness.basics import plugins, yaml_files
 from splitbrain.harness.basics.errors import NodeError, Unsupported, UsageError
 from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.contracts.checker import Claim, Expectation
-from splitbrain.harness.contracts.client import CLIENT_FIELD, Client, SentRequest, SyncClient, remember_token
+from splitbrain.harness.contracts.client import Client, SentRequest, SyncClient, remember_token
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
-from splitbrain.harness.contracts.protocol import OfProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.system import Command, CommandService, Place, SetupStep, System, SystemNode, system_of
-from splitbrain.harness.contracts.target import WORKLOAD, Bug, CommandSuite, Copies, MeetsWorkload, ReadsCopies, Trial
+from splitbrain.harness.contracts.target import (
+    WORKLOAD,
+    AskPosition,
+    CommandSuite,
+    Copies,
+    Trial,
+)
 from splitbrain.harness.contracts.workload import Workload, traits_of
-from splitbrain.harness.history.events import HEALTHY, NO_CRASH, VariesStatements
+from splitbrain.harness.history.events import HEALTHY, NO_CRASH
 from splitbrain.harness.history.faults import installed_description
 from splitbrain.harness.history.operation import Operation
 from splitbrain.harness.plans import capacity
@@ -60,7 +64,7 @@ ANSWER_S_MAX = 1.0
 POLL_S = 0.1
 
 
-class Described:
+class Described(node_control.NodeAccess):
     """The base class of targets that a file describes.
 
     A subclass must set `service`, and pass its system through `completed`. It overrides `port_of` and `peers_of` if the
@@ -71,6 +75,7 @@ class Described:
     """
 
     service: CommandService
+    may_have_commands = True
     _test_services: Mapping[str, Sequence[str]] = MappingProxyType({})
     """The commands of the nodes that the `test` list names as a `service`."""
 
@@ -92,7 +97,7 @@ class Described:
         has_load = suite.has_load(fields, self._templates)
         has_client = "client" in fields.model_fields_set or (has_api and not has_load and not fields.api)
         self._api = _api_of(name, fields)
-        self.notebook = self._api and self._api.notebook
+        self.notebook = self._api.notebook if self._api else None
         self._protocol = self._protocol_of(fields.client, configured)
         self.is_database = self._protocol is not None
         self.to_probe = fields.client.served if self._protocol and self._protocol.needs_probe else ()
@@ -106,18 +111,9 @@ class Described:
         self.recovery_s = fields.recovery_time
         self.max_delay_s = fields.max_delay
         self.reuse_disks = fields.reuse_disks
-        if fields.replica:  # only a target that has this attribute is `Replicated`
+        if fields.replica:
             self.replica = partial(copy_of, self, fields.replica)
             self.replica_nodes = fields.replica.nodes
-        if self._protocol and isinstance(self._protocol.protocol, ReadsCopies):  # likewise for `HasCopies`
-            self.own_copies = self._protocol.own_copies
-        if self._protocol:  # likewise for `HasPositions`
-            self.positions = self._protocol.positions
-        if self._protocol and self._protocol.may_evict:  # likewise for `Evicts`
-            self.eviction = self._protocol.eviction
-        if self._protocol and isinstance(varying := self._protocol.protocol, VariesStatements):
-            self.statement_forms, self.vary = varying.statement_forms, varying.vary
-        self.bugs: Sequence[Bug] = ()
         self.membership = DescribedMembership(self, fields.membership) if fields.membership else None
         self.operator_commands = {name: described_command(self, entry) for name, entry in fields.operator.items()}
         # A promotion at a random time would give a healthy system two primaries, so it is no maintenance command.
@@ -125,7 +121,6 @@ class Described:
         self.rejoin = partial(rejoin, self, fields.rejoin) if fields.rejoin else None
         self.standbys_follow = bool(fields.claims)  # no vendor promises that of a promotion by hand
         self.log_files: Sequence[str] = fields.logs
-        self.unknown_leader = ""
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
@@ -133,12 +128,24 @@ class Described:
         self.large_values = [name for name in self.workloads if name != API]
         self.deletions = [name for name, requests in (self._fields.client.http or {}).items() if DELETE in requests]
         if self._protocol:
-            optional = OfProtocol(self._protocol.protocol)
-            self.large_values = list(optional.large_values)
-            self.isolation = optional.isolation
-            self.isolation_levels = optional.isolation_levels
-            self.claim_reasons = () if fields.claims else optional.claim_reasons
-            self.claim_basis = "" if fields.claims else optional.claim_basis
+            self._adopt(self._protocol)
+
+    def _adopt(self, service: ProtocolService) -> None:
+        """Takes the attributes and abilities that depend on the protocol."""
+        protocol = service.protocol
+        self.large_values = protocol.large_values
+        self.isolation = protocol.isolation
+        self.isolation_levels = protocol.isolation_levels
+        self.statement_forms = protocol.statement_forms
+        self.vary = protocol.vary
+        self.own_copies = service.own_copies if protocol.own_copies else None
+        self.eviction = service.eviction if protocol.may_evict else None
+        if not self._fields.claims:
+            self.claim_reasons = protocol.claim_reasons
+            self.claim_basis = protocol.claim_basis
+
+    def positions(self, cluster: Cluster) -> Mapping[str, AskPosition]:
+        return self._protocol.positions(cluster) if self._protocol else {}
 
     def _protocol_of(self, client: ClientFields, configured: Iterable[ServiceSettings]) -> ProtocolService | None:
         if not client.protocol:
@@ -148,21 +155,16 @@ class Described:
             client.protocol, client.protocol_options, configured, system, self.port_of, promotes=promotes
         )
 
-    @property
     def guesses_client(self) -> bool:
-        """Whether the load is the default HTTP API, because the file describes no client."""
         return self._has_clients and self._workload != API and "client" not in self._fields.model_fields_set
 
     def describes_requests(self, workload: str) -> bool:
-        """See `harness.contracts.client.DescribesRequests`."""
         return "client" in self._fields.model_fields_set and workload in self._fields.client.served
 
     def sent_request(self, workload: str, op: Operation) -> SentRequest:
         if requests := (self._fields.client.http or {}).get(workload):
             return _sent_request(workload, requests, op)
-        key = "" if op.key is None else f" of key {op.key}"
-        value = "" if op.value is None else f" with the value {json.dumps(op.value)}"
-        return SentRequest(CLIENT_FIELD, f"{op.f}{key}{value}")
+        return super().sent_request(workload, op)
 
     @property
     def _uses_protocol(self) -> bool:
@@ -248,7 +250,6 @@ class Described:
         return suite.suite_of(self._fields, templates, system_of(self, nodes), self.command, self._test_services)
 
     def announced_faults(self) -> Sequence[object]:
-        """See `harness.contracts.nemesis.AnnouncesFaults`."""
         return [nemesis for entry in self._fields.test for nemesis in entry.prepare]
 
     def meet(self, workload: Workload) -> None:
@@ -260,7 +261,7 @@ class Described:
             self.claims = self._all_claims()
         if self._api:
             self._api.meet(workload)
-        if self._protocol and self._uses_protocol and isinstance(self._protocol.protocol, MeetsWorkload):
+        if self._protocol and self._uses_protocol:
             self._protocol.protocol.meet(workload)
         requests = self._fields.client.http
         if requests and isinstance(workload, Register) and workload.deletes and DELETE not in requests[workload.name]:
@@ -282,7 +283,6 @@ class Described:
         return self._client(workload, cluster, node, self._results.get(workload))
 
     def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
-        """See `harness.contracts.target.ConfinesClients`."""
         if self._protocol or workload == API:
             return None
         system = system_of(self, cluster.nodes)

@@ -4,11 +4,12 @@ import asyncio
 import json
 import re
 import shlex
+from abc import abstractmethod
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, Protocol
+from typing import Any
 from urllib.parse import urlsplit
 
 from splitbrain.harness.basics.errors import NodeError, Unsupported, UsageError
@@ -96,15 +97,19 @@ class Placeholders:
 # What operator commands and the comparison of replicas need from a target that a file describes.
 
 
-class NodeAccess(Target, Protocol):
+class NodeAccess(Target):
     """See `targets.target_files.described.Described`."""
 
+    @abstractmethod
     def port_of(self, node: str) -> int | None: ...
 
+    @abstractmethod
     def placeholders(self, place: Place) -> Placeholders: ...
 
+    @abstractmethod
     def command(self, words: Sequence[str], place: Place) -> Command: ...
 
+    @abstractmethod
     async def ask(self, cluster: Cluster, node: str, path: str) -> Answer | None: ...
 
 

@@ -9,7 +9,7 @@ import json
 import re
 import shlex
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -26,20 +26,14 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.protocol import (
     ACCEPTED,
     PROBE,
-    FindsLogin,
-    FindsPrimaries,
-    KnowsImages,
-    OfProtocol,
-    Probes,
-    ReportsEvictions,
     Servers,
     WireProtocol,
 )
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import AskPosition, AsksPositions, Copies, ReadsCopies
+from splitbrain.harness.contracts.target import AskPosition, Copies
 from splitbrain.harness.history import operation
-from splitbrain.harness.history.operation import OfClient, Operation
+from splitbrain.harness.history.operation import Operation, state_of
 from splitbrain.harness.interpreter.workers import asynchronous
 from splitbrain.harness.secrets import confidential
 from splitbrain.harness.secrets.confidential import Logins
@@ -142,8 +136,12 @@ def create_protocol(name: str, options: Mapping[str, Any]) -> WireProtocol:
     written = {option: value for option, value in options.items() if option != ACCEPTED}
     if why := plugin_options.why_options_misfit(name, factory, {ACCEPTED: None}, written):
         raise UsageError(why)
-    protocol: WireProtocol = factory(**options)
-    return protocol
+    return plugins.adapted(factory(**options), WireProtocol)
+
+
+def protocol_attributes(name: str) -> WireProtocol:
+    """Returns the class attributes and static methods of a protocol, which need no options."""
+    return plugins.adapted(plugins.load(PROTOCOL_KIND, name), WireProtocol)
 
 
 def described_protocol(name: str, options: Mapping[str, Any]) -> WireProtocol:
@@ -227,7 +225,7 @@ class ProtocolService:
     ) -> None:
         self.name = name
         self.protocol = create_protocol(name, {**_login(name, options, services), **options})
-        self.needs_probe = isinstance(self.protocol, Probes) and ACCEPTED not in options
+        self.needs_probe = self.protocol.probe is not None and ACCEPTED not in options
         self._system = system
         self._port_of = port_of
         self._promotes = promotes
@@ -235,10 +233,10 @@ class ProtocolService:
 
     def client(self, workload: str, cluster: Cluster, node: str) -> Client | SyncClient:
         servers = self._servers(cluster)
-        if workload == PROBE and isinstance(self.protocol, Probes):
-            return _Prober(self.protocol, servers)
+        if workload == PROBE and self.protocol.probe:
+            return _Prober(partial(self.protocol.probe, servers))
         client = self.protocol.client(workload, servers, node)
-        if OfProtocol(self.protocol).starts_empty and workload in WATCHED_WORKLOADS:
+        if self.protocol.starts_empty and workload in WATCHED_WORKLOADS:
             return WatchfulClient(client, node, self._written)
         return client
 
@@ -249,24 +247,17 @@ class ProtocolService:
             await self.protocol.prepare(workload, self._servers(cluster))
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        if not isinstance(self.protocol, FindsPrimaries):
-            return []
         return await self.protocol.primaries(self._servers(cluster))
 
     def own_copies(self, workload: str, cluster: Cluster) -> Copies | None:
-        if not isinstance(self.protocol, ReadsCopies) or workload not in self.protocol.workloads:
+        if self.protocol.own_copies is None or workload not in self.protocol.workloads:
             return None
         return self.protocol.own_copies(workload, self._servers(cluster))
 
     def positions(self, cluster: Cluster) -> Mapping[str, AskPosition]:
-        return self.protocol.positions(self._servers(cluster)) if isinstance(self.protocol, AsksPositions) else {}
-
-    @property
-    def may_evict(self) -> bool:
-        return isinstance(self.protocol, ReportsEvictions) and self.protocol.may_evict
+        return self.protocol.positions(self._servers(cluster))
 
     async def eviction(self, cluster: Cluster) -> str | None:
-        assert isinstance(self.protocol, ReportsEvictions), "only called if the servers may evict"
         return await self.protocol.eviction(self._servers(cluster))
 
     def _servers(self, cluster: Cluster) -> Servers:
@@ -280,19 +271,17 @@ def _port(port_of: Callable[[str], int | None], usual: int, node: str) -> int:
 
 def _login(name: str, options: Mapping[str, Any], services: Iterable[ServiceSettings]) -> Mapping[str, Any]:
     """Returns the first login that a service configures. Another user's login does not complete the given one."""
-    logins = filter(None, _configured_logins(plugins.load(PROTOCOL_KIND, name), services))
+    logins = filter(None, _configured_logins(protocol_attributes(name), services))
     user = options.get("user")
     return next((login for login in logins if user is None or login.get("user", user) == user), {})
 
 
-def _configured_logins(factory: object, services: Iterable[ServiceSettings]) -> Iterator[Mapping[str, Any]]:
+def _configured_logins(factory: WireProtocol, services: Iterable[ServiceSettings]) -> Iterator[Mapping[str, Any]]:
     """Yields the logins in the variables and commands, and then those in the files of the protocol's own servers."""
     services = list(services)
-    if isinstance(factory, FindsLogin):
-        yield from (factory.login_of(service.environment, service.command) for service in services)
-    if isinstance(factory, KnowsImages):
-        nodes = (replace(service, server_names=factory.server_names) for service in services if service.mounted.mounts)
-        yield from (OfProtocol(factory).login_in_files(node) for node in nodes if node.runs(*factory.server_names))
+    yield from (factory.login_of(service.environment, service.command) for service in services)
+    nodes = (replace(service, server_names=factory.server_names) for service in services if service.mounted.mounts)
+    yield from (factory.login_in_files(node) for node in nodes if node.runs(*factory.server_names))
 
 
 def logins_of(client: object, services: Iterable[ServiceSettings] = ()) -> Logins:
@@ -302,13 +291,12 @@ def logins_of(client: object, services: Iterable[ServiceSettings] = ()) -> Login
     name = next((name for name in plugins.names(PROTOCOL_KIND) if name in client), None)
     if name is None:
         return Logins()
-    factory = plugins.load(PROTOCOL_KIND, name)
+    factory = protocol_attributes(name)
     logins: list[Mapping[str, Any]] = [filled_options(client[name] or {})]
     logins += _configured_logins(factory, services)
     passwords = dict.fromkeys(str(login["password"]) for login in logins if login.get("password"))
     names = [str(login[option]) for login in logins for option in ("user", "database") if option in login]
-    servers = factory.server_names if isinstance(factory, KnowsImages) else ()
-    return Logins(tuple(passwords), frozenset([*names, *servers]))
+    return Logins(tuple(passwords), frozenset([*names, *factory.server_names]))
 
 
 class _Prober:
@@ -317,16 +305,15 @@ class _Prober:
     The history is the only result that a simulation hands to its caller.
     """
 
-    def __init__(self, protocol: Probes, servers: Servers) -> None:
-        self._protocol = protocol
-        self._servers = servers
+    def __init__(self, probe: Callable[[], Awaitable[Mapping[str, Any]]]) -> None:
+        self._probe = probe
 
     async def open(self) -> None:
         """Does nothing, because the protocol opens its own connections."""
 
     async def invoke(self, op: Operation) -> Operation:
         try:
-            accepted = await self._protocol.probe(self._servers)
+            accepted = await self._probe()
         except SplitbrainError as problem:
             return op.ok({"problem": str(problem), "exit_code": problem.exit_code})
         return op.ok({ACCEPTED: json.dumps(accepted)})
@@ -376,7 +363,7 @@ class WatchfulClient:
 
     @property
     def server(self) -> str | None:
-        return OfClient(self._client).server
+        return state_of(self._client).server
 
     async def open(self) -> None:
         await self._client.open()

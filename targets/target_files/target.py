@@ -79,7 +79,6 @@ class Program(Described):
         return field_types.is_script(before)
 
     def upgraded(self) -> Program | None:
-        """See `harness.contracts.target.HasUpgrade`."""
         return Program(self.name, self._described, is_upgraded=True) if self._has_upgrade else None
 
     def meet(self, workload: Workload) -> None:

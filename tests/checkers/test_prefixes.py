@@ -22,7 +22,6 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Budget, Checker
 from splitbrain.harness.history.history import History
 from splitbrain.harness.native import Recorder
-from splitbrain.harness.observers.live_checks import Streaming
 from tests.checkers.databases import lists
 from tests.checkers.transactions import Txn, recorded
 
@@ -180,7 +179,6 @@ def beginnings(whole: History) -> Iterator[History]:
 
 
 def stream_of(checker: Checker, so_far: Callable[[], History]) -> PrefixStream:
-    assert isinstance(checker, Streaming)
     stream = checker.stream(so_far)
     assert isinstance(stream, PrefixStream)
     return stream

@@ -12,6 +12,7 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
+from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.clusters.linux import data_files
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts import cluster as contracts
@@ -23,9 +24,8 @@ from splitbrain.harness.contracts.abilities import (
     SimulatedDisks,
 )
 from splitbrain.harness.contracts.aimed_faults import Aim
-from splitbrain.harness.contracts.optional_attributes import OfNemesis
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import OperatorCommand, Successor, SwitchesVersions
+from splitbrain.harness.contracts.target import OperatorCommand, Successor, SwitchesVersions, Target
 from splitbrain.harness.contracts.workload import demand_on
 from splitbrain.harness.faults.schedules import board_of
 from splitbrain.harness.faults.timing import Scene, timing_of
@@ -114,13 +114,14 @@ def _hanging_command(name: str) -> OperatorCommand:
     return OperatorCommand(run)
 
 
-TARGET: Any = SimpleNamespace(
+_STUCK = SimpleNamespace(
     name="stuck",
     node_ready=_hang,
     upgraded=lambda: TARGET,
     membership=SimpleNamespace(members=_all_nodes, leave=_all_nodes, join=_all_nodes),
     operator_commands={name: _hanging_command(name) for name in ("compact", "backup")},
 )
+TARGET = adapted(_STUCK, Target)
 """A target that never completes anything, so that every limit on a wait shows in the time."""
 
 
@@ -129,7 +130,7 @@ def prepared(nemesis: Any) -> Any:
     successor = Successor(TARGET, dict.fromkeys(NODES, ("old", "new")), lambda: TARGET)
     steps = {"meet_system": _SYSTEM, "meet": TARGET, "meet_successor": successor, "check_nodes": NODES}
     for method, argument in steps.items():
-        if hasattr(nemesis, method):
+        if getattr(nemesis, method):
             getattr(nemesis, method)(argument)
     return nemesis
 
@@ -150,21 +151,20 @@ async def _effects(nemesis: Any, source: str, seed: int) -> list[Any]:
     draw = {**nemesis.draw(Random(seed)), "number": 1}
     if source == "script":
         draw["lasts_s"] = 100
-    if hasattr(nemesis, "choose"):
-        draw |= await nemesis.choose(cluster, draw)
+    draw |= await nemesis.choose(cluster, draw)
     if isinstance(draw.get("aim"), Aim):
         return [_as_armed(draw["aim"], source)]
 
     scene = Scene(_leaders, nemesis.interval_s, 0, lambda: board_of(cluster))
     waited = await timing_of(draw.get("when")).wait(scene, draw)
     fault = Fault(f"{nemesis.family}-1", nemesis.family, draw)
-    if source == "test" and hasattr(nemesis, "block_of"):
+    if source == "test" and nemesis.block_of:
         nemesis.block_of(fault.id)
     injection = await nemesis.inject(cluster, fault)
     during = [injection.resolved.get("nodes"), demand_on(cluster).factor, board_of(cluster).gap_s]
     await nemesis.heal(cluster, fault)
 
-    upgrade = [getattr(nemesis, "version", None), getattr(nemesis, "packages", None), OfNemesis(nemesis).faults_max]
+    upgrade = [nemesis.version, nemesis.packages, nemesis.faults_max]
     schedule = [nemesis.interval_s, draw.get("when")] if source == "schedule" else []
     return [cluster.calls, cluster.now(), waited, during, upgrade, schedule]
 

@@ -9,7 +9,6 @@ import pytest
 
 from splitbrain.harness.basics.plugins import load
 from splitbrain.harness.contracts.client import Client, Failed
-from splitbrain.harness.contracts.target import Built, MeetsWorkload
 from splitbrain.harness.history.operation import Operation
 from splitbrain.workloads.register import Register
 from tests.targets.installed import NEEDS, SYSTEM_PYTHON
@@ -123,10 +122,8 @@ MISMATCH = {"mongodb": {"type": "differs", "text": "the register has another val
 @pytest.mark.parametrize("name", [pytest.param(name, marks=NEEDS[name]) for name in OPTIONS])
 def test_each_workload_is_served(tmp_path: Path, name: str) -> None:
     target = load("targets", name)(**OPTIONS[name])
-    if isinstance(target, Built):
-        target.build()
-    if isinstance(target, MeetsWorkload):
-        target.meet(Register(mix={"write": 1, "cas": 1, "delete": 1}))
+    target.build()
+    target.meet(Register(mix={"write": 1, "cas": 1, "delete": 1}))
     scripts = {**SCRIPTS, "register": register(MISMATCH.get(name))}
 
     async def main() -> None:

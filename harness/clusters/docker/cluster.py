@@ -52,13 +52,14 @@ from splitbrain.harness.contracts.system import (
     Volumes,
     system_of,
 )
+from splitbrain.harness.contracts.target import Target
 
 if TYPE_CHECKING:
     from docker import APIClient
 
     from splitbrain.harness.basics.randomness import Streams
     from splitbrain.harness.clusters.agent.remote import Callee
-    from splitbrain.harness.contracts.system import Delays, Deployable
+    from splitbrain.harness.contracts.system import Delays
 
 
 _OF_DISKS = frozenset({"power-loss", "corrupt", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
@@ -102,7 +103,7 @@ class DockerCluster(AgentCluster):
             self._faults = RootFaults(self._members, self.nodes, self._table, self._stop.is_set)
         else:
             self._faults = SidecarFaults(self.nodes, lease_s=self.lease_s)
-        self._published = Published(self._system, None, self._faults.forward)
+        self._published = Published(self._system, (), self._faults.forward)
         self.processes: Processes = self._faults.processes
         self.clocks = self._faults.clocks
         self.limits = self._faults.limits
@@ -157,10 +158,10 @@ class DockerCluster(AgentCluster):
         """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
         self._system = system_of(target, self.nodes)
-        self._published = Published(self._system, target, self._faults.forward)
+        self._published = Published(self._system, target.command_suite(self.nodes).commands, self._faults.forward)
         if needs & _OF_DISKS and any(node.container for node in self._system.nodes):
             raise Unsupported("the docker cluster cannot inject disk faults into a compose service: use --cluster sim")
         if reason := await to_its_end(engine.problem):

@@ -14,7 +14,7 @@ from splitbrain.harness.clusters.linux.forwarding import TEST_VARIABLE, Route
 from splitbrain.harness.contracts.abilities import Disruption, DisruptsDependencies
 from splitbrain.harness.contracts.cluster import Network, Processes, Signals
 from splitbrain.harness.contracts.system import Command, Daemon, System, SystemNode
-from splitbrain.harness.contracts.target import HasCommandSuite, ReplacesPrograms
+from splitbrain.harness.contracts.target import ReplacesPrograms, SuiteCommand
 from splitbrain.harness.history.faults import Evidence, Status
 
 # Takes a killed service off the network, as Docker does with a container that has stopped.
@@ -232,11 +232,11 @@ _log = logging.getLogger(__name__)
 class Published:
     """The published ports of a system. Only nodes with test commands, and those on the host's network, see them."""
 
-    def __init__(self, system: System, target: object, forward: Forward) -> None:
+    def __init__(self, system: System, commands: Sequence[SuiteCommand], forward: Forward) -> None:
         self._system = system
         self._forward = forward
         self._servers = [node for node in system.nodes if node.published]
-        self._viewers = _viewers(system, target) if self._servers else []
+        self._viewers = _viewers(system, commands) if self._servers else []
         self._addresses: Mapping[str, str] = {}
         self._stopped: set[str] = set()
 
@@ -279,7 +279,6 @@ class Published:
             await self._forward(viewer, routes, self._system.node(viewer).is_on_host)
 
 
-def _viewers(system: System, target: object) -> list[str]:
-    commands = target.command_suite(system.names).commands if isinstance(target, HasCommandSuite) else ()
+def _viewers(system: System, commands: Sequence[SuiteCommand]) -> list[str]:
     testers = {node for command in commands for node in command.nodes}
     return [node.name for node in system.nodes if node.name in testers or node.is_on_host]

@@ -22,8 +22,7 @@ from splitbrain.harness.contracts.system import CommandService, NodeService
 from splitbrain.harness.node.wire import TcpConnection
 
 if TYPE_CHECKING:
-    from splitbrain.harness.contracts.system import Deployable
-
+    from splitbrain.harness.contracts.target import Target
 
 # The base class of clusters that are not simulated. It provides real time, connections to nodes, and final cleanup.
 
@@ -71,7 +70,7 @@ class RealCluster(ABC):
     def _remove(self) -> None:
         """Removes everything that this cluster created. Blocks. Idempotent."""
 
-    def _service(self, target: Deployable) -> NodeService | CommandService:
+    def _service(self, target: Target) -> NodeService | CommandService:
         """Returns the target's service. Raises `Unsupported` if the target has no service that can run on real
         nodes."""
         service = getattr(target, "service", None)

@@ -37,12 +37,12 @@ from splitbrain.harness.clusters.maelstrom import (
 from splitbrain.harness.clusters.sim.network import MS_NS, Deliver, Link, SimNetwork
 from splitbrain.harness.contracts.cluster import CAPABILITIES, Shape
 from splitbrain.harness.contracts.system import Delays, LineService
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.harness.node.wire import Malformed, Message, Numbering, decode
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
-    from splitbrain.harness.contracts.system import Deployable
 
 
 # Startup of Maelstrom nodes in real time. A node must answer `init` before it can be killed or paused.
@@ -302,7 +302,7 @@ class LocalCluster:
         """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         """See `harness.contracts.cluster.Cluster`."""
         service = target.service
         if not isinstance(service, LineService):

@@ -42,10 +42,8 @@ from splitbrain.harness.clusters.linux.services import CLIENTS_FOLDER as CLIENTS
 from splitbrain.harness.clusters.process.agent import FOREIGN_FILES
 from splitbrain.harness.clusters.process.nodes import by_name, home_of, logs_of
 from splitbrain.harness.contracts.cluster import CAPABILITIES, Cluster
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import (
     CommandService,
-    Deployable,
     LineService,
     NodeService,
     Place,
@@ -53,6 +51,7 @@ from splitbrain.harness.contracts.system import (
     System,
     system_of,
 )
+from splitbrain.harness.contracts.target import Target
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
@@ -132,14 +131,14 @@ class NamespaceCluster(AgentCluster, Cluster):
         """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
         system = system_of(target, self.nodes)
         check_on_host(system, NAME)
         _check_programs(target.name, service)
         with addresses.allowing_addresses():
             nodes = {node: self._programs(service, node) for node in self.nodes}
-        speaks, folder = isinstance(service, NodeService), OfTarget(target).folder
+        speaks, folder = isinstance(service, NodeService), target.folder
         files = service.files if isinstance(service, CommandService) else ()
         build = partial(self._build, nodes, speaks=speaks, needs=needs, system=system, folder=folder, files=files)
         await to_its_end(build, hurry=self._stop.set)
@@ -415,7 +414,7 @@ class ProcessCluster(NamespaceCluster):
         return {}
 
     @classmethod
-    def kind_for(cls, target: Deployable, options: Mapping[str, Any]) -> type[Cluster]:
+    def kind_for(cls, target: Target, options: Mapping[str, Any]) -> type[Cluster]:
         """Returns the cluster class that runs the target (see `harness.contracts.cluster.HasKinds`)."""
         if not isinstance(getattr(target, "service", None), LineService):
             return cls

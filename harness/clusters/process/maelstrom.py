@@ -26,11 +26,11 @@ from splitbrain.harness.clusters.programs.configuration import environment
 from splitbrain.harness.contracts.abilities import CLIENTS
 from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.system import CommandService, Daemon, LineService
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence, Status
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
-    from splitbrain.harness.contracts.system import Deployable
 
 HARNESS_PORT = PORT + 1
 """The port on which a relay accepts the harness's connection."""
@@ -71,7 +71,7 @@ class RelayedLines(NamespaceCluster):
             CLIENTS: "the clients of Maelstrom programs have no connections",
         }
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         service = line_service(target)
         self._post.open(service, cluster.latency_sampler(service, self._streams.stream("net")))
         await super().create(target, needs)
@@ -100,7 +100,7 @@ class RelayedLines(NamespaceCluster):
             line.close()
         await super().destroy()
 
-    def _service(self, target: Deployable) -> CommandService:
+    def _service(self, target: Target) -> CommandService:
         return CommandService(partial(_relay, line_service(target)), (), ())
 
     def _write(self, node: str, line: bytes) -> None:
@@ -196,7 +196,7 @@ class RelayedProcesses(RemoteProcesses):
             return await super().resume(nodes)
 
 
-def line_service(target: Deployable) -> LineService:
+def line_service(target: Target) -> LineService:
     """Returns the target's service. Raises `Unsupported` if the service asks for exponentially distributed latency,
     because the kernel cannot emulate that distribution."""
     service = target.service

@@ -54,7 +54,6 @@ from splitbrain.harness.contracts.abilities import (
     Series,
 )
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import (
     Command,
     CommandService,
@@ -67,13 +66,14 @@ from splitbrain.harness.contracts.system import (
     Volumes,
     system_of,
 )
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.harness.images import roots
 from splitbrain.harness.node.wire import TcpConnection
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
-    from splitbrain.harness.contracts.system import Delays, Deployable
+    from splitbrain.harness.contracts.system import Delays
 
 
 _CLEAN_SYNC_S_MAX = 0.001
@@ -200,7 +200,7 @@ class ProgramsCluster(Cluster):
     def configuration(
         self,
         home: Path,
-        target: Deployable,
+        target: Target,
         harness: Sequence[str],
         *,
         seed: int,
@@ -212,7 +212,7 @@ class ProgramsCluster(Cluster):
         path, system = _path(target), system_of(target, self.nodes)
         disks = bool(needs & _OF_DISKS) or self._sync_s > _CLEAN_SYNC_S_MAX
         self._describe_nodes(home, target, path)
-        folders = filter(None, [OfTarget(target).folder, *getattr(target.service, "files", ())])
+        folders = filter(None, [target.folder, *getattr(target.service, "files", ())])
         nodes = lay_out(home, list(self._nodes.values()), path, disks=disks, folders=folders)
         return configuration(
             home,
@@ -226,7 +226,7 @@ class ProgramsCluster(Cluster):
             **({} if system.start_s is None else {"epoch_s": system.start_s}),
         )
 
-    def _describe_nodes(self, home: Path, target: Deployable, path: str) -> None:
+    def _describe_nodes(self, home: Path, target: Target, path: str) -> None:
         self._nodes |= {node.name: node for node in Node.all_of(home, system_of(target, self.nodes))}
         for name, node in self._nodes.items():
             self._nodes[name] = replace(node, daemons=self._daemons(target, node, path))
@@ -248,7 +248,7 @@ class ProgramsCluster(Cluster):
         with asyncio.Runner(loop_factory=new_loop) as runner:
             return runner.run(awaited())
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         path = _path(target)
         self._control.subscription.open()
         self._describe_nodes(self._home, target, path)
@@ -357,7 +357,7 @@ class ProgramsCluster(Cluster):
         await self.processes.kill(list(self.processes.nodes))
         self._control.close()
 
-    def _daemons(self, target: Deployable, node: Node, path: str) -> list[Daemon]:
+    def _daemons(self, target: Target, node: Node, path: str) -> list[Daemon]:
         place = self.place(node.name)
         return node_programs(target.service, node.name, place.addresses, data=place.data, python=sys.executable)
 
@@ -368,7 +368,7 @@ def collect_logs(home: Path, directory: Path) -> None:
         node_output.copy_logs(source, directory / source.name)
 
 
-def _path(target: Deployable) -> str:
+def _path(target: Target) -> str:
     """Returns the PATH variable for the nodes. Directories with the target's programs come before the standard
     directories. Raises `Unsupported` if a program is not installed."""
     service = getattr(target, "service", None)

@@ -26,12 +26,12 @@ from splitbrain.harness.clusters.programs.processes import Processes
 from splitbrain.harness.clusters.programs.supervisor import CONTROL_ADDRESS, Control
 from splitbrain.harness.contracts.abilities import CLIENTS, DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.system import Daemon, LineService
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence
 from splitbrain.harness.node.wire import Lines
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
-    from splitbrain.harness.contracts.system import Deployable
 
 POLL_S = 0.05
 
@@ -60,7 +60,7 @@ class SimulatedLines(ProgramsCluster):
         self.network = LineNetwork(control, self.nodes)
         return LineProcesses(control, self._exchange)
 
-    def configuration(self, home: Path, target: Deployable, harness: Sequence[str], **how: Any) -> Mapping[str, Any]:
+    def configuration(self, home: Path, target: Target, harness: Sequence[str], **how: Any) -> Mapping[str, Any]:
         """See `harness.contracts.cluster.SupervisedCluster`."""
         service = _service(target)
         made = {**super().configuration(home, target, harness, **how), **_latency(service)}
@@ -70,7 +70,7 @@ class SimulatedLines(ProgramsCluster):
             made["messages"] = str(folder / RECORD)
         return made
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         service = _service(target)
         await self._subscribe()
         await super().create(target, needs)
@@ -106,7 +106,7 @@ class SimulatedLines(ProgramsCluster):
         if self._line is not None:
             self._line.close()
 
-    def _daemons(self, target: Deployable, node: Node, path: str) -> list[Daemon]:
+    def _daemons(self, target: Target, node: Node, path: str) -> list[Daemon]:
         return [Daemon("node", _service(target).argv, 0, FOR_GO)]
 
     async def _subscribe(self) -> None:
@@ -188,7 +188,7 @@ class _NodeOutput(asyncio.Protocol):
             self._take(node.decode(), reported)
 
 
-def _service(target: Deployable) -> LineService:
+def _service(target: Target) -> LineService:
     service = target.service
     assert isinstance(service, LineService), "this cluster runs only Maelstrom nodes"
     return service

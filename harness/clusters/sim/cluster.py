@@ -27,7 +27,8 @@ from splitbrain.harness.clusters.sim.network import MS_NS, Link, SimConnection, 
 from splitbrain.harness.contracts.abilities import CLIENTS, CLOCK_RATE, DISRUPTION_CAPABILITIES, EXCHANGES, IS_PROBING
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
 from splitbrain.harness.contracts.quotas import Quotas
-from splitbrain.harness.contracts.system import CommandService, Delays, Deployable, Exit, LineService, NodeService
+from splitbrain.harness.contracts.system import CommandService, Delays, Exit, LineService, NodeService
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.traffic.messages import MessageObserver
 
 _DISK = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt")
@@ -141,7 +142,7 @@ class SimCluster(Cluster):
         return {"programs": ProgramsCluster}
 
     @classmethod
-    def kind_for(cls, target: Deployable, options: Mapping[str, Any]) -> type[Cluster]:
+    def kind_for(cls, target: Target, options: Mapping[str, Any]) -> type[Cluster]:
         """See `harness.contracts.cluster.HasKinds`."""
         service = getattr(target, "service", None)
         if isinstance(service, LineService):
@@ -237,7 +238,7 @@ class SimCluster(Cluster):
                 finally:
                     loop.close()
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         service = getattr(target, "service", None)
         if not isinstance(service, NodeService):
             raise Unsupported(f"{target.name} defines no service that could run in the simulator")

@@ -57,10 +57,10 @@ from splitbrain.harness.clusters.ssh.tunnel import Tunnel
 from splitbrain.harness.contracts.abilities import CLIENTS, DISRUPTION_CAPABILITIES
 from splitbrain.harness.contracts.cluster import CAPABILITIES
 from splitbrain.harness.contracts.system import CommandService, NodeService, Place, System, system_of
+from splitbrain.harness.contracts.target import Target
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
-    from splitbrain.harness.contracts.system import Deployable
 
 
 # The controller's handle to one remote machine: a persistent SSH connection and the agent that runs there.
@@ -448,7 +448,7 @@ class SshCluster(AgentCluster):
         machines = {str(host): Machine(host, settings.access, cluster.new_run()) for host in settings.hosts}
         return _on_all(lambda host: machines[host].clean(program), machines)
 
-    async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
+    async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
         system = system_of(target, self.nodes)
         check_on_host(system, self.name)

@@ -111,5 +111,5 @@ def test_a_column_of_two_flows_is_measured_flow_by_flow(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", APPLICATIONS)
 def test_every_application_has_numbers_on_both_sides(name: str) -> None:
     workload = plugins.load("workloads", name)()
-    assert isinstance(workload, measure.AsksFor) and workload.asks_for
+    assert workload.asks_for
     assert any(getattr(checker_factory(expectation), "figures", None) for expectation in workload.expectations)

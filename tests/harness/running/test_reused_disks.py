@@ -13,7 +13,6 @@ import pytest
 
 import splitbrain
 from splitbrain import Verdict
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.running import simulation
 from splitbrain.harness.running.cache import DiskCopy
@@ -155,7 +154,7 @@ def test_a_file_that_a_container_created_as_another_user_stays_its_own(tmp_path:
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, "x-splitbrain": settings}))
     outcome = splitbrain.run(str(tmp_path / "compose.yaml"), runs=tmp_path, seed=1, **PLAN)
     assert log(outcome) == ["70", "started", "started"]
-    assert OfTarget(outcome.experiment.target).reuse_disks, "campaigns follow the setting"
+    assert outcome.experiment.target.reuse_disks, "campaigns follow the setting"
 
 
 @pytest.mark.system

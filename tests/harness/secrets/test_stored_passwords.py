@@ -13,7 +13,8 @@ from typing import Any, NamedTuple
 import pytest
 
 from splitbrain.harness.basics import plugins
-from splitbrain.harness.contracts.protocol import FindsLogin
+from splitbrain.harness.contracts.protocol import WireProtocol
+from splitbrain.targets.target_files.protocol import protocol_attributes
 from tests.harness.secrets.test_used_passwords import (
     MARK,
     PASSWORD,
@@ -194,5 +195,7 @@ def test_no_file_of_a_failed_start_has_the_password(tmp_path: Path, archive: str
 
 
 def test_every_protocol_with_a_login_has_its_ways() -> None:
-    names = [name for name in plugins.names("protocols") if isinstance(plugins.load("protocols", name), FindsLogin)]
+    names = [
+        name for name in plugins.names("protocols") if protocol_attributes(name).login_of is not WireProtocol.login_of
+    ]
     assert set(names) == {*_CLAIMS, *_ON_DEMAND}

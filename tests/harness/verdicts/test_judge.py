@@ -16,6 +16,7 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import HistoryError, UnknownName, UsageError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Claim, Result
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.history.history import History
 from splitbrain.harness.verdicts.judge import ClaimVerdict, judge, validate
 from tests.support.histories import FAIL, Script, skipped
@@ -67,7 +68,7 @@ class Shelf:
         return factory
 
 
-class Nothing:
+class Nothing(Workload):
     """A workload without operations of its own."""
 
     name = "nothing"

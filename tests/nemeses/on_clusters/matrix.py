@@ -10,13 +10,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from stages import Stage
 
 from splitbrain.harness.basics.errors import Unsupported
+from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
@@ -99,18 +102,10 @@ def _applied(evidence: Mapping[str, Evidence]) -> None:
         assert found.status is Status.APPLIED, f"{node}: {found}"
 
 
-@dataclass(frozen=True)
-class _Needing:
-    """As much of a nemesis as is asked before a run starts."""
-
-    family: str
-    needs: frozenset[str]
-
-
 def _is_refused(stage: Stage, fault: Fault, reason: str) -> None:
     """A plan that asks for it ends before anything starts, with the reason."""
     plan = Plan.build({"target": "raft", "cluster": stage.name, "seed": 1})
-    asking: Any = [_Needing(fault.name, frozenset({fault.needs}))]
+    asking: Any = [adapted(SimpleNamespace(family=fault.name, needs=frozenset({fault.needs})), Nemesis)]
     with pytest.raises(Unsupported) as refusal:
         admit(replace(resolve(plan), nemeses=asking))
     assert reason in str(refusal.value)

@@ -26,12 +26,3 @@ def test_the_index_lists_every_page() -> None:
     listed = {DOCS / link for link in pages.links(DOCS / "contents.md")}
     present = {*DOCS.glob("*.md"), *DOCS.glob("*/README.md"), *DOCS.glob("reference/*.md")}
     assert present - listed == {DOCS / "README.md", DOCS / "contents.md"}
-
-
-def test_the_readme_of_the_harness_lists_every_optional_protocol() -> None:
-    packages = ("checkers", "harness", "nemeses", "reports", "targets", "workloads")
-    texts = (file.read_text(encoding="utf-8") for package in packages for file in (ROOT / package).rglob("*.py"))
-    defined = {name for text in texts for name in re.findall(r"@runtime_checkable\nclass ([A-Z]\w+)", text)}
-    readme = (ROOT / "harness" / "README.md").read_text()
-    section = readme.partition("\n## Optional protocols\n")[2].partition("\n## ")[0]
-    assert set(re.findall(r"`([A-Z]\w+)`", section)) == defined

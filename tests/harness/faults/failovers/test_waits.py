@@ -11,7 +11,6 @@ import yaml
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.faults.injector import InForce
 from splitbrain.harness.faults.primaries import Succession
@@ -190,7 +189,7 @@ def test_a_wait_runs_the_promotion_of_a_target_file(tmp_path: Path, leader: dict
     assert [wait.ending for wait in waits(history)] == [Ending.FAILOVER if leader else Ending.RESUMED]
     assert changes(history) == ([("n1", "n2")] if leader else None)
     assert outcome.verdict is Verdict.FAIL, "the two primaries diverge"
-    assert not OfTarget(outcome.experiment.target).operator_commands, "no fault promotes a standby at a random time"
+    assert not outcome.experiment.target.operator_commands, "no fault promotes a standby at a random time"
 
 
 def test_an_unknown_promotion_is_refused(tmp_path: Path) -> None:
