@@ -7,14 +7,12 @@ Lists only grow. Each list ends up with `rate * appends per transaction * time /
 a list as one value transfers the whole list on every access. For long runs, use more `keys`, or set `writes_per_key`.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.checkers.isolation import NAMED
 from splitbrain.harness.contracts.client import Indeterminate
-from splitbrain.harness.contracts.workload import LOST_UPDATES, Key, Probe
-from splitbrain.harness.generators import Context, Generator
-from splitbrain.harness.generators.protocol import PENDING, Answer, node
+from splitbrain.harness.contracts.workload import LOST_UPDATES
 from splitbrain.harness.history.operation import Operation
 from splitbrain.workloads.connected import Connected
 from splitbrain.workloads.transactions import Transactions
@@ -44,55 +42,8 @@ class Append(Transactions):
         "replicas-agree",
     )
 
-    shards = 1
-    """The keys of one transaction are equal modulo this number. A target with separate shards sets it."""
-
-    def load(self, reads: float) -> Generator:
-        return Load(self.keys, self.length, reads, 1, self.shards)
-
-    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
-        return self._write_and_read(key, fresh)
-
-    def reads(self) -> Iterable[Operation]:
-        if self.shards == 1:
-            return super().reads()
-        return (Operation("txn", None, [step]) for read in super().reads() for step in read.value)
-
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         return {"model": self.model} if expectation in (*NAMED, "lost_writes") else {}
-
-
-@node
-class Load(Generator):
-    """A generator of list-append transactions.
-
-    `reads` is the fraction of read steps, and `fresh` is the next unused element.
-    """
-
-    keys: int
-    length: int
-    reads: float
-    fresh: int
-    shards: int = 1
-
-    def op(self, ctx: Context) -> Answer:
-        if not ctx.free:
-            return PENDING, self
-        random, fresh = ctx.random.random, self.fresh
-        steps: list[list[Any]] = []
-        for _ in range(1 + int(random() * self.length)):
-            key = self._key(random(), steps[0][1] if steps else None)
-            if random() < self.reads:
-                steps.append(["r", key, None])
-            else:
-                steps.append(["append", key, fresh])
-                fresh += 1
-        return ctx.assign(Operation("txn", None, steps)), Load(self.keys, self.length, self.reads, fresh, self.shards)
-
-    def _key(self, draw: float, first: int | None) -> int:
-        """Returns a key in the same shard as the transaction's first one."""
-        keys = range(self.keys) if first is None else range(first % self.shards, self.keys, self.shards)
-        return keys[int(draw * len(keys))]
 
 
 class AppendClient(Connected):

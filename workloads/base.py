@@ -1,12 +1,12 @@
 """Base class for workloads: the `rate`, `mix` and `concurrency` options, pacing, and final reads."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import accumulate
 from random import Random
 from typing import Any, ClassVar
 
 from splitbrain.harness.basics.options import integer, number, weights
-from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW, Workload
+from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW, Key, Workload
 from splitbrain.harness.generators import Generator, stagger
 from splitbrain.harness.history.operation import Operation
 from splitbrain.workloads.final_reads import final_reads
@@ -21,7 +21,7 @@ class BaseWorkload(Workload):
     """A workload that runs at a steady rate and ends with every client reading every object.
 
     A subclass overrides `draw`, or `operations` if an operation depends on earlier ones. It either sets `keys` or
-    overrides `reads` to define the final reads. It overrides `effect_of` to say what its own operations do.
+    overrides `reads` and `probe_keys`. It overrides `effect_of` to say what its own operations do.
 
     Args:
         rate: operations per second, over all clients; from 0.001 to 1,000,000.
@@ -77,6 +77,9 @@ class BaseWorkload(Workload):
     def reads(self) -> Iterable[Operation]:
         """Returns the final reads, which together cover all data."""
         return (Operation("read", key) for key in range(self.keys))
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         """Returns the checker options. The `linearizable` checker gets the name of the workload's data model."""

@@ -51,9 +51,6 @@ class Cart(BaseWorkload):
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix={"add": 4, "remove": 4, "read": 2})
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         item = next(fresh)
         for f in ("add", "remove"):

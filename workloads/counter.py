@@ -56,9 +56,6 @@ class Counter(BaseWorkload):
         self.most = integer(self.name, "most", most, min=1, max=1_000_000)
         self.least = integer(self.name, "least", least, min=-1_000_000, max=self.most)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         if self.mix["add"]:
             yield Operation("add", key, self.most)

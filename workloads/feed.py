@@ -4,7 +4,7 @@ Every entry is unique, so the history shows whether an entry was lost or duplica
 appeared. A read transfers a whole feed, so use more `keys` for long runs.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from random import Random
 from typing import ClassVar
 
@@ -32,9 +32,6 @@ class Feeds(BaseWorkload):
     ) -> None:
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix={self.add: 1, "read": 1})
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
-
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
 
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         if self.mix[self.add]:

@@ -49,9 +49,6 @@ class FencedLock(BaseWorkload):
         super().__init__(rate=rate, concurrency=concurrency)
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         acquire = yield Operation("acquire", key, next(fresh))
         if acquire.type is Type.OK:

@@ -50,9 +50,6 @@ class Lock(BaseWorkload):
         nothing: Table[Held] = Table.of([None] * self.concurrency)
         return Load(self.keys, 1, nothing)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         token = next(fresh)
         acquire = yield Operation("acquire", key, token)

@@ -69,9 +69,6 @@ class Log(PolledLogs):
         load = Load(self.keys, sends, 1, unassigned)
         return committing(load, self.keys, self.concurrency) if self.commits else load
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         """Sends a message. The first log's probe also polls, which returns the messages of all logs."""
         assign = (yield _assign(self.keys)) if key == 0 else None

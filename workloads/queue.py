@@ -63,9 +63,6 @@ class Queue(BaseWorkload):
             return Operation("enqueue", key, fresh)
         return Operation("dequeue", key)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         """Dequeues only after its own enqueue, because a dequeue may wait for an element."""
         enqueue = yield Operation("enqueue", key, next(fresh))

@@ -103,9 +103,6 @@ class Register(BaseWorkload):
         """Whether the operation mix includes deletes."""
         return self.mix["delete"] > 0
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         """Writes, reads, and compares and sets from the value read, or else from the value written."""
         write = (yield Operation("write", key, next(fresh))) if self.mix["write"] else None

@@ -51,9 +51,6 @@ class Set(BaseWorkload):
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
         self.keys_to_write = self.keys if self.mix["add"] else 0  # the check of an empty set is inconclusive
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         if self.mix["add"]:
             yield Operation("add", key, next(fresh))

@@ -58,9 +58,6 @@ class Siblings(BaseWorkload):
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix=default_mix)
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         """Replaces the values that it has read, and then removes those that it reads next."""
         for f in ("write", "remove"):

@@ -87,9 +87,6 @@ class Stream(PolledLogs):
             steps.insert(random.randint(0, len(steps)), ["poll"])  # only a poll after a send can close a cycle
         return Operation(f, None, steps)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         """Sends a record alone, and one in a transaction. It leaves the group alone, which would have to rebalance."""
         for f in ("send", "txn"):

@@ -1,12 +1,12 @@
 """Base class for transactional workloads: their common options and final reads."""
 
-from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.harness.basics.options import integer
 from splitbrain.harness.contracts.workload import Key, Probe
-from splitbrain.harness.generators import Generator
+from splitbrain.harness.generators import Context, Generator
+from splitbrain.harness.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.history.operation import Operation, effect_of_steps
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
 from splitbrain.workloads.final_reads import SharedReads
@@ -18,7 +18,7 @@ LENGTH_MAX = 64
 WRITES_MAX = 1_000_000
 
 
-class Transactions(BaseWorkload, ABC):
+class Transactions(BaseWorkload):
     """A workload of `txn` operations. Each is a list of reads (`["r", key, null]`) and writes of unique values.
 
     Args:
@@ -33,6 +33,9 @@ class Transactions(BaseWorkload, ABC):
     """The name of the write step, such as `w` or `append`."""
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"writes_per_key": 4},)
     """The options with which campaigns try to expose races between inserts. Such races occur only on new keys."""
+
+    shards = 1
+    """The keys of one transaction are equal modulo this number. A target with separate shards sets it."""
 
     def __init__(
         self,
@@ -54,12 +57,8 @@ class Transactions(BaseWorkload, ABC):
         )
         self._newest = Newest(self.keys - 1)
 
-    @abstractmethod
-    def load(self, reads: float) -> Generator:
-        """Returns the generator of transactions, without a rate limit. `reads` is the fraction of steps that read."""
-
     def operations(self) -> Generator:
-        load = self.load(self.mix["r"] / sum(self.mix.values()))
+        load = Load(self.keys, self.length, self.mix["r"] / sum(self.mix.values()), 1, self.shards, self.writing)
         self._newest = Newest(self.keys - 1)
         if self.writes_per_key is None:
             return load
@@ -72,10 +71,7 @@ class Transactions(BaseWorkload, ABC):
         """
         return super().final() if self.writes_per_key is None else Late(lambda: SharedReads(tuple(self.reads())))
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
-    def _write_and_read(self, key: Key, fresh: Iterator[int]) -> Probe:
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         if self.mix[self.writing]:
             yield Operation("txn", None, [[self.writing, key, next(fresh)]])
         yield Operation("txn", None, [["r", key, None]])
@@ -86,9 +82,44 @@ class Transactions(BaseWorkload, ABC):
     def reads(self) -> Iterable[Operation]:
         """Returns read-only transactions that together cover every key.
 
-        Each transaction reads one key, or up to `length` keys if `writes_per_key` is set.
+        Each transaction reads one key, or up to `length` keys if `writes_per_key` is set and there is one shard.
         """
-        size = 1 if self.writes_per_key is None else self.length
+        size = 1 if self.writes_per_key is None or self.shards > 1 else self.length
         keys = range(self._newest.key + 1)
         parts = (keys[place : place + size] for place in range(0, len(keys), size))
         return (Operation("txn", None, [["r", key, None] for key in part]) for part in parts)
+
+
+@node
+class Load(Generator):
+    """A generator of transactions, in which no register is written twice.
+
+    `reads` is the fraction of read steps, `fresh` is the next unused value, and `writing` is the name of a write step.
+    """
+
+    keys: int
+    length: int
+    reads: float
+    fresh: int
+    shards: int = 1
+    writing: str = "append"
+
+    def op(self, ctx: Context) -> Answer:
+        if not ctx.free:
+            return PENDING, self
+        random, fresh = ctx.random.random, self.fresh
+        steps: list[list[Any]] = []
+        for _ in range(1 + int(random() * self.length)):
+            key = self._key(random(), steps[0][1] if steps else None)
+            if random() < self.reads or any(step[:2] == ["w", key] for step in steps):
+                steps.append(["r", key, None])
+            else:
+                steps.append([self.writing, key, fresh])
+                fresh += 1
+        later = Load(self.keys, self.length, self.reads, fresh, self.shards, self.writing)
+        return ctx.assign(Operation("txn", None, steps)), later
+
+    def _key(self, draw: float, first: int | None) -> int:
+        """Returns a key in the same shard as the transaction's first one."""
+        keys = range(self.keys) if first is None else range(first % self.shards, self.keys, self.shards)
+        return keys[int(draw * len(keys))]

@@ -5,14 +5,11 @@ Every value is unique, so a read identifies the write that it observed. Register
 (`checkers.rw_register`). This workload suits stores that hold only single values.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.checkers.isolation import NAMED
-from splitbrain.harness.contracts.workload import LOST_UPDATES, Key, Probe
-from splitbrain.harness.generators import Context, Generator
-from splitbrain.harness.generators.protocol import PENDING, Answer, node
-from splitbrain.harness.history.operation import Operation
+from splitbrain.harness.contracts.workload import LOST_UPDATES
 from splitbrain.workloads.transactions import Transactions
 
 
@@ -40,12 +37,6 @@ class Txn(Transactions):
         "replicas-agree",
     )
 
-    def load(self, reads: float) -> Generator:
-        return Load(self.keys, self.length, reads, 1)
-
-    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
-        return self._write_and_read(key, fresh)
-
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         """Returns the checker option `model`, which selects registers for the checkers of isolation and of losses.
 
@@ -57,32 +48,3 @@ class Txn(Transactions):
         if expectation == "strict-serializable":
             return {"model": self.model, "linearizable_keys": True}
         return {"model": self.model} if expectation in (*NAMED, "lost_writes") else {}
-
-
-@node
-class Load(Generator):
-    """A generator of register transactions. `reads` is the fraction of steps that read.
-
-    `fresh` is the next unused value.
-    """
-
-    keys: int
-    length: int
-    reads: float
-    fresh: int
-
-    def op(self, ctx: Context) -> Answer:
-        if not ctx.free:
-            return PENDING, self
-        random, fresh = ctx.random.random, self.fresh
-        steps: list[list[Any]] = []
-        written: set[int] = set()
-        for _ in range(1 + int(random() * self.length)):
-            key = int(random() * self.keys)
-            if random() < self.reads or key in written:
-                steps.append(["r", key, None])
-            else:
-                written.add(key)
-                steps.append(["w", key, fresh])
-                fresh += 1
-        return ctx.assign(Operation("txn", None, steps)), Load(self.keys, self.length, self.reads, fresh)

@@ -60,9 +60,6 @@ class Watch(BaseWorkload):
     def draw(self, random: Random, fresh: int) -> Operation:
         return Operation("write", random.randrange(self.keys), fresh)
 
-    def probe_keys(self) -> Sequence[Key]:
-        return range(self.keys)
-
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
         yield Operation("write", key, next(fresh))
 

@@ -5,8 +5,7 @@ The server is implemented in `targets.stores.servers.async_replica`.
 
 from splitbrain.harness.basics.options import integer, number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, bundled, promise, trial
 from splitbrain.targets.toy import TRANSACTIONS, Planted, Toy
 
 
@@ -33,16 +32,15 @@ def async_replica(
         "beat_ms": round(number("async-replica", "beat_ms", beat_ms, min=1, max=lease_ms / 3)),
         "snapshot_records": integer("async-replica", "snapshot_records", snapshot_records, min=1, max=1_000_000),
     }
-    return Toy(
+    return bundled(
         "async-replica",
-        NodeService("splitbrain.targets.stores.servers.async_replica:AsyncReplica", options=options),
+        options,
         CLAIMS,
-        workloads=("register", "lock", *TRANSACTIONS),
-        bugs=BUGS,
-        trials=TRIALS,
+        ("register", "lock", *TRANSACTIONS),
+        BUGS,
+        TRIALS,
         variants=[SNAPSHOTS],
         round_trips={"lease_ms": 4, "round_trip_ms": 1},  # as in primary-backup
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -95,24 +93,20 @@ BUGS = (
         "keeps-its-tail",
         "a deposed primary keeps writes that only it had applied, so servers hold different values permanently",
         ("divergent",),
-        node_class="splitbrain.targets.stores.servers.async_replica:KeepsItsTail",
     ),
     Planted(
         "skips-what-it-missed",
         "a replica that missed log entries continues with the next one, so servers hold different values permanently",
         ("divergent",),
-        node_class="splitbrain.targets.stores.servers.async_replica:SkipsWhatItMissed",
     ),
     Planted(
         "cuts-unsettled",
         "a server compacts entries that are not yet settled, so a deposed primary keeps unreplicated writes",
         ("divergent",),
-        node_class="splitbrain.targets.stores.servers.async_replica:CutsUnsettled",
     ),
     Planted(
         "refuses-without-primary",
         "a replica that has lost its primary refuses reads, although it could answer them",
         ("unavailable",),
-        node_class="splitbrain.targets.stores.servers.async_replica:RefusesWithoutPrimary",
     ),
 )

@@ -6,8 +6,7 @@ The server is implemented in `targets.stores.servers.cache`.
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, in_turn, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, OFTEN, bundled, in_turn, promise, trial
 from splitbrain.targets.toy import Planted, Toy
 
 
@@ -27,15 +26,14 @@ def cache(*, ttl_ms: float = 1_000, stale_ms: float = 3_000, fetch_ms: float = 2
     }
     if stale_ms < ttl_ms:
         raise UsageError(f"cache: stale_ms must be at least ttl_ms ({ttl_ms:g}), got {stale_ms:g}")
-    return Toy(
+    return bundled(
         "cache",
-        NodeService("splitbrain.targets.stores.servers.cache:Cache", options=options),
+        options,
         CLAIMS,
-        workloads=WORKLOADS,
-        bugs=BUGS,
-        trials=TRIALS,
+        WORKLOADS,
+        BUGS,
+        TRIALS,
         round_trips={"fetch_ms": 2},  # an answer and its sync must fit in a fetch
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -59,7 +57,6 @@ CLAIMS: tuple[Claim, ...] = tuple(
     )
 )
 
-OFTEN = {"interval": "2s"}
 LONG = {"interval": "6s", "grudges": ["primaries", "one", "halves"]}
 LOAD = {"products": 40, "rate": 60}
 
@@ -80,18 +77,15 @@ BUGS = (
         "not-invalidated",
         "the primary does not notify caches of writes, so they return overwritten values",
         ("stale-read",),
-        node_class="splitbrain.targets.stores.servers.cache:NotInvalidated",
     ),
     Planted(
         "ages-by-wall-clock",
         "the age of a copy is measured by the wall clock, so setting the clock back delays its expiry",
         ("stale-read", "divergent"),
-        node_class="splitbrain.targets.stores.servers.cache:AgesByWallClock",
     ),
     Planted(
         "renews-stale",
         "a stale copy returned while the primary is unreachable counts as fresh, so it never expires",
         ("stale-read",),
-        node_class="splitbrain.targets.stores.servers.cache:RenewsStale",
     ),
 )

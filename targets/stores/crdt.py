@@ -5,8 +5,7 @@ The server is implemented in `targets.stores.servers.crdt`.
 
 from splitbrain.harness.basics.options import number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, in_turn, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, OFTEN, SERVED_UNDER, bundled, in_turn, promise, trial
 from splitbrain.targets.toy import Planted, Toy
 
 
@@ -20,17 +19,8 @@ def crdt(*, batch_ms: float = 5, gossip_ms: float = 200, bug: str | None = None)
     """
     batch = number("crdt", "batch_ms", batch_ms, min=0, max=1_000)
     gossip = number("crdt", "gossip_ms", gossip_ms, min=10, max=60_000)
-    return Toy(
-        "crdt",
-        NodeService(
-            "splitbrain.targets.stores.servers.crdt:Crdt", options={"batch_ms": batch, "gossip_ms": round(gossip)}
-        ),
-        CLAIMS,
-        workloads=WORKLOADS,
-        bugs=BUGS,
-        trials=TRIALS,
-        every_node_serves=True,
-    ).with_bug(bug)
+    options = {"batch_ms": batch, "gossip_ms": round(gossip)}
+    return bundled("crdt", options, CLAIMS, WORKLOADS, BUGS, TRIALS).with_bug(bug)
 
 
 WORKLOADS = (
@@ -41,9 +31,6 @@ WORKLOADS = (
 
 Only the register loses concurrent writes. No merge keeps `bank` from overdrawing, or `checkout` from overselling.
 """
-
-SERVED_UNDER = ("partition", "clock", "packet")
-"""Fault families under which the store remains fully available."""
 
 CLAIMS: tuple[Claim, ...] = (
     promise("crdt-converges", {"converges": {"within": 5}}, *FAULTS),
@@ -74,7 +61,6 @@ CLAIMS: tuple[Claim, ...] = (
     ),
 )
 
-OFTEN = {"interval": "2s"}
 NETWORK = {"partition": OFTEN, "packet": OFTEN, "clock": OFTEN}
 CRASHES = {"partition": OFTEN, "kill": OFTEN, "pause": OFTEN}
 LOSSES = {"partition": OFTEN, "disk": OFTEN, "power": OFTEN}
@@ -98,24 +84,20 @@ BUGS = (
         "forgets-removals",
         "merging keeps an element that one server has removed, so removed elements come back",
         ("came-back", "divergent"),
-        node_class="splitbrain.targets.stores.servers.crdt:ForgetsRemovals",
     ),
     Planted(
         "compares-wrong-field",
         "merging two versions of a counter keeps the one with more subtractions and drops newer additions",
         ("below-bounds", "divergent"),
-        node_class="splitbrain.targets.stores.servers.crdt:ComparesWrongField",
     ),
     Planted(
         "adds-again",
         "merging two versions of a counter adds them up instead of taking the greater, so updates count twice",
         ("above-bounds",),
-        node_class="splitbrain.targets.stores.servers.crdt:AddsAgain",
     ),
     Planted(
         "drops-tombstones",
         "tombstones are deleted before every server has received them, so removed elements come back",
         ("came-back",),
-        node_class="splitbrain.targets.stores.servers.crdt:DropsTombstones",
     ),
 )

@@ -5,8 +5,7 @@ The server is implemented in `targets.stores.servers.multi_leader`.
 
 from splitbrain.harness.basics.options import number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, in_turn, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, SERVED_UNDER, bundled, in_turn, promise, trial
 from splitbrain.targets.toy import EVERYTHING, TRANSACTIONS, Planted, Toy
 
 
@@ -21,19 +20,8 @@ def multi_leader(*, batch_ms: float = 5, gossip_ms: float = 400, bug: str | None
     batch = number("multi-leader", "batch_ms", batch_ms, min=0, max=1_000)
     gossip = number("multi-leader", "gossip_ms", gossip_ms, min=10, max=60_000)
     options = {"batch_ms": batch, "gossip_ms": round(gossip)}
-    return Toy(
-        "multi-leader",
-        NodeService("splitbrain.targets.stores.servers.multi_leader:MultiLeader", options=options),
-        CLAIMS,
-        workloads=EVERYTHING,
-        bugs=BUGS,
-        trials=TRIALS,
-        every_node_serves=True,
-    ).with_bug(bug)
+    return bundled("multi-leader", options, CLAIMS, EVERYTHING, BUGS, TRIALS).with_bug(bug)
 
-
-SERVED_UNDER = ("partition", "clock", "packet")
-"""Fault families under which the store remains fully available."""
 
 AGREED_ON = (
     *("catalog", "dns", "set", "broadcast", "counter"),
@@ -84,36 +72,30 @@ BUGS = (
         "stamps-by-clock",
         "writes are stamped by the wall clock alone, so after it is set back newer writes lose to older ones",
         ("lost-write",),
-        node_class="splitbrain.targets.stores.servers.multi_leader:StampsByClock",
     ),
     Planted(
         "reads-anywhere",
         "each read goes to a random server, so a later read can return an older value",
         ("monotonic-reads",),
-        node_class="splitbrain.targets.stores.servers.multi_leader:ReadsAnywhere",
     ),
     Planted(
         "digest-skips-groups",
         "servers compare only half of their keys, so lost updates of the other half are never repaired",
         ("divergent",),
-        node_class="splitbrain.targets.stores.servers.multi_leader:DigestSkipsGroups",
     ),
     Planted(
         "ties-by-arrival",
         "ties between writes in the same second are broken by arrival order, so servers never converge",
         ("divergent", "read-your-writes"),
-        node_class="splitbrain.targets.stores.servers.multi_leader:TiesByArrival",
     ),
     Planted(
         "acknowledges-unsynced",
         "a write is acknowledged before it is synced to disk, so a restart can lose it",
         ("read-your-writes",),
-        node_class="splitbrain.targets.stores.servers.multi_leader:AcknowledgesUnsynced",
     ),
     Planted(
         "restamps-on-restart",
         "a restarted server stamps its old data as new, so overwritten values come back",
         ("read-your-writes",),
-        node_class="splitbrain.targets.stores.servers.multi_leader:RestampsOnRestart",
     ),
 )

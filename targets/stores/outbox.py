@@ -5,8 +5,7 @@ The server is implemented in `targets.stores.servers.outbox`.
 
 from splitbrain.harness.basics.options import integer
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, OFTEN, bundled, promise, trial
 from splitbrain.targets.toy import Planted, Toy
 
 
@@ -18,15 +17,7 @@ def outbox(*, limit: int = 200, bug: str | None = None) -> Toy:
         bug: name of a planted bug, see `splitbrain list bugs`; none by default.
     """
     options = {"limit": integer("outbox", "limit", limit, min=1, max=1_000_000)}
-    return Toy(
-        "outbox",
-        NodeService("splitbrain.targets.stores.servers.outbox:Outbox", options=options),
-        CLAIMS,
-        workloads=("orders",),
-        bugs=BUGS,
-        trials=TRIALS,
-        every_node_serves=True,
-    ).with_bug(bug)
+    return bundled("outbox", options, CLAIMS, ("orders",), BUGS, TRIALS).with_bug(bug)
 
 
 CLAIMS: tuple[Claim, ...] = (
@@ -35,7 +26,6 @@ CLAIMS: tuple[Claim, ...] = (
     promise("outbox-available", {"availability": {"min": 0.99}}, "partition", "clock", "packet", workload="orders"),
 )
 
-OFTEN = {"interval": "2s"}
 LATE = {"interval": "3s", "grudges": ["primaries", "one", "halves"]}
 LONG = {"interval": "3s"}
 
@@ -54,24 +44,20 @@ BUGS = (
         "accepts-before-durable",
         "an order is acknowledged before it is on disk, so a crash loses it",
         ("lost-order",),
-        node_class="splitbrain.targets.stores.servers.outbox:AcceptsBeforeDurable",
     ),
     Planted(
         "books-again",
         "the head office counts an order twice when it is delivered again because the confirmation was lost",
         ("doubled-order",),
-        node_class="splitbrain.targets.stores.servers.outbox:BooksAgain",
     ),
     Planted(
         "drops-oldest",
         "a full queue silently drops its oldest order, so an acknowledged order never arrives",
         ("lost-order",),
-        node_class="splitbrain.targets.stores.servers.outbox:DropsOldest",
     ),
     Planted(
         "forgets-queue",
         "a restarted branch does not deliver the orders that were waiting on its disk",
         ("lost-order",),
-        node_class="splitbrain.targets.stores.servers.outbox:ForgetsQueue",
     ),
 )

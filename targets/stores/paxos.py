@@ -5,8 +5,7 @@ The server is implemented in `targets.stores.servers.paxos`.
 
 from splitbrain.harness.basics.options import number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import in_turn, promise, strict, trial
+from splitbrain.targets.stores.promises import OFTEN, POWER, bundled, in_turn, promise, strict, trial
 from splitbrain.targets.toy import REGISTERS, Planted, Toy
 
 
@@ -18,15 +17,14 @@ def paxos(*, round_ms: float = 400, bug: str | None = None) -> Toy:
         bug: name of a planted bug, see `splitbrain list bugs`; none by default.
     """
     options = {"round_ms": number("paxos", "round_ms", round_ms, min=10, max=10_000)}
-    return Toy(
+    return bundled(
         "paxos",
-        NodeService("splitbrain.targets.stores.servers.paxos:Paxos", options=options),
+        options,
         CLAIMS,
-        workloads=REGISTERS,
-        bugs=BUGS,
-        trials=TRIALS,
+        REGISTERS,
+        BUGS,
+        TRIALS,
         round_trips={"round_ms": 2},  # an answer and its sync must fit in a round
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -41,9 +39,7 @@ CLAIMS: tuple[Claim, ...] = (
 )
 
 LOAD = {"keys": 2, "rate": 200, "mix": {"read": 6, "write": 3, "cas": 1}}
-OFTEN = {"interval": "2s"}
 
-POWER = {**OFTEN, "targets": ["primaries", "minority", "all"]}
 
 TRIALS = (
     trial("register", {"partition": OFTEN, "kill": OFTEN, "pause": OFTEN, "clock": OFTEN}, LOAD),
@@ -64,42 +60,35 @@ BUGS = (
         "accepts-lower-ballots",
         "an acceptor accepts ballots lower than it promised, so two proposers succeed and one write is lost",
         UNDONE,
-        node_class="splitbrain.targets.stores.servers.paxos:AcceptsLowerBallots",
     ),
     Planted(
         "takes-any-accepted",
         "a proposer continues from the first state it receives, not that of the highest ballot, and undoes writes",
         UNDONE,
-        node_class="splitbrain.targets.stores.servers.paxos:TakesAnyAccepted",
     ),
     Planted(
         "shared-ballots",
         "ballots do not contain the proposer's name, so two proposers can win the same ballot",
         UNDONE,
-        node_class="splitbrain.targets.stores.servers.paxos:SharedBallots",
     ),
     Planted(
         "forgets-in-restart",
         "an acceptor forgets its promises and accepted values in a restart, so decided writes are lost",
         UNDONE,
-        node_class="splitbrain.targets.stores.servers.paxos:ForgetsInRestart",
     ),
     Planted(
         "flushes-later",
         "an acceptor answers before it syncs, so acknowledged writes are lost when a majority loses power",
         UNDONE,
-        node_class="splitbrain.targets.stores.servers.paxos:FlushesLater",
     ),
     Planted(
         "reads-unfinished",
         "a read returns a value that is not decided yet and does not complete it, so the next read misses it",
         ("stale-read",),
-        node_class="splitbrain.targets.stores.servers.paxos:ReadsUnfinished",
     ),
     Planted(
         "tries-again-blindly",
         "a write that lost its ballot is retried although another proposer has completed it",
         ("aborted-read", *UNDONE),
-        node_class="splitbrain.targets.stores.servers.paxos:TriesAgainBlindly",
     ),
 )

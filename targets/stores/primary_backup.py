@@ -7,8 +7,7 @@ from typing import Any
 
 from splitbrain.harness.basics.options import integer, number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import in_turn, promise, strict, trial
+from splitbrain.targets.stores.promises import bundled, in_turn, promise, strict, trial
 from splitbrain.targets.toy import REGISTERS, TRANSACTIONS, Planted, Toy
 
 
@@ -38,16 +37,15 @@ def primary_backup(
         "beat_ms": round(number("primary-backup", "beat_ms", beat_ms, min=1, max=lease_ms / 3)),
         "snapshot_records": integer("primary-backup", "snapshot_records", snapshot_records, min=1, max=1_000_000),
     }
-    return Toy(
+    return bundled(
         "primary-backup",
-        NodeService("splitbrain.targets.stores.servers.primary_backup:PrimaryBackup", options=options),
+        options,
         CLAIMS,
-        workloads=WORKLOADS,
-        bugs=BUGS,
-        trials=TRIALS,
+        WORKLOADS,
+        BUGS,
+        TRIALS,
         variants=[SNAPSHOTS],
         round_trips={"lease_ms": 4, "round_trip_ms": 1},  # a lease outlasts its claim and its first renewal
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -111,24 +109,20 @@ BUGS = (
         "wall-clock-lease",
         "leases are measured by the wall clock, so after a clock jump two servers lead and one returns stale values",
         STALE,
-        node_class="splitbrain.targets.stores.servers.primary_backup:WallClockLease",
     ),
     Planted(
         "acknowledges-alone",
         "the primary acknowledges a write before any backup has it, so a failover loses it",
         STALE,
-        node_class="splitbrain.targets.stores.servers.primary_backup:AcknowledgesAlone",
     ),
     Planted(
         "any-backup-takes-over",
         "the lease goes to the first backup that asks, so a lagging backup discards acknowledged writes",
         STALE,
-        node_class="splitbrain.targets.stores.servers.primary_backup:AnyBackupTakesOver",
     ),
     Planted(
         "never-gives-up",
         "a primary that is cut off ignores the end of its lease, and returns stale values while another one leads",
         STALE,
-        node_class="splitbrain.targets.stores.servers.primary_backup:NeverGivesUp",
     ),
 )

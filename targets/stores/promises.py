@@ -1,19 +1,50 @@
-"""Helper functions that declare the claims and default test runs of the bundled stores."""
+"""Helper functions that declare the bundled stores, their claims and their default test runs."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.contracts.checker import Claim
+from splitbrain.harness.contracts.system import NodeService
 from splitbrain.harness.contracts.target import Trial
+from splitbrain.targets.toy import Planted, Toy
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "disk", "power")
 """The fault families under which the safety claims of the bundled stores apply by default."""
+
+SERVED_UNDER = ("partition", "clock", "packet")
+"""The fault families under which an always available store answers every request."""
+
+OFTEN = {"interval": "2s"}
+POWER = {**OFTEN, "targets": ["primaries", "minority", "all"]}
 
 SPAN = {"time": "12s", "settle": "2s"}
 """Default trial duration, long enough for several faults at two-second intervals."""
 
 Options = Mapping[str, Any]
+
+
+def bundled(
+    name: str,
+    options: Options,
+    claims: Sequence[Claim],
+    workloads: Sequence[str],
+    bugs: Sequence[Planted],
+    trials: Sequence[Trial],
+    **fields: Any,
+) -> Toy:
+    """Returns the target of a bundled store. `options` go to its servers, and `fields` are the other ones of `Toy`.
+
+    The classes are named after the store and its bugs: `servers.multi_leader` has `MultiLeader` for the store
+    `multi-leader`, and `StampsByClock` for its bug `stamps-by-clock`.
+    """
+
+    def server(title: str) -> str:
+        return f"splitbrain.targets.stores.servers.{name.replace('-', '_')}:{title.title().replace('-', '')}"
+
+    planted = tuple(replace(bug, node_class=server(bug.name)) for bug in bugs)
+    service = NodeService(server(name), options=options)
+    return Toy(name, service, claims, workloads, trials, planted, every_node_serves=True, **fields)
 
 
 def promise(id: str, expect: Any, *nemeses: str, workload: str = "register") -> Claim:

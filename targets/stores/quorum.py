@@ -8,8 +8,7 @@ from typing import Any
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import flag, integer, number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, in_turn, promise, strict, trial
+from splitbrain.targets.stores.promises import FAULTS, OFTEN, POWER, bundled, in_turn, promise, strict, trial
 from splitbrain.targets.toy import Planted, Toy
 
 REPLICAS_MAX = 100
@@ -42,17 +41,15 @@ def quorum(
     meets = n is None or (r or majority) + (w or majority) > n
     is_safe = meets and write_back
     claims = (SAFE if is_safe else STALE) + (LIVE if n is None else ())
-    service = NodeService("splitbrain.targets.stores.servers.quorum:Quorum", options=options)
-    return Toy(
+    return bundled(
         "quorum",
-        service,
+        options,
         claims,
-        workloads=WORKLOADS,
-        bugs=BUGS,
-        trials=TRIALS,
+        WORKLOADS,
+        BUGS,
+        TRIALS,
         round_trips={"round_ms": 2},  # an answer and its sync must fit in a round
         refutable_claims=strict("quorum", ["register"]) if is_safe else (),
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -98,13 +95,11 @@ They apply only if every node stores every key. In that case, any majority of th
 """
 
 LOAD = {"keys": 2, "rate": 250, "mix": {"read": 2, "write": 1}}
-OFTEN = {"interval": "2s"}
 UNEVEN = {"interval": "1s", "jitter": "40ms", "loss": 0.4}
 """Options for heavy jitter and packet loss.
 
 Under these faults, a read can see a write that has reached only some of the replicas.
 """
-POWER = {**OFTEN, "targets": ["primaries", "minority", "all"]}
 
 TRIALS = (
     trial("read-write", {"partition": OFTEN, "packet": UNEVEN, "clock": OFTEN}, LOAD),
@@ -121,36 +116,30 @@ BUGS = (
         "reads-without-write-back",
         "a read does not write a partly written value back, so a later read can return the older one",
         STALE_READ,
-        node_class="splitbrain.targets.stores.servers.quorum:ReadsWithoutWriteBack",
     ),
     Planted(
         "quorums-that-miss",
         "W + R = N, so a read may miss every replica that has the last write",
         STALE_READ,
-        node_class="splitbrain.targets.stores.servers.quorum:QuorumsThatMiss",
     ),
     Planted(
         "timestamps-by-clock",
         "timestamps come from the coordinator's clock, so a slow clock makes acknowledged writes invisible",
         (*STALE_READ, "non-linearizable"),
-        node_class="splitbrain.targets.stores.servers.quorum:TimestampsByClock",
     ),
     Planted(
         "acknowledges-before-w",
         "a write is acknowledged after one replica's answer, so reads can miss it, and one failure loses it",
         STALE_READ,
-        node_class="splitbrain.targets.stores.servers.quorum:AcknowledgesBeforeW",
     ),
     Planted(
         "takes-what-comes-last",
         "a replica keeps whatever arrives last, so reordered messages undo writes",
         (*STALE_READ, "non-linearizable"),
-        node_class="splitbrain.targets.stores.servers.quorum:TakesWhatComesLast",
     ),
     Planted(
         "flushes-later",
         "a replica answers before it syncs, so acknowledged writes are lost when a majority loses power",
         STALE_READ,
-        node_class="splitbrain.targets.stores.servers.quorum:FlushesLater",
     ),
 )

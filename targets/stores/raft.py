@@ -12,9 +12,8 @@ from splitbrain.harness.basics.options import integer, number
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.system import NodeService
 from splitbrain.harness.interpreter.clients import rpc_call
-from splitbrain.targets.stores.promises import FAULTS, in_turn, promise, strict, trial
+from splitbrain.targets.stores.promises import FAULTS, bundled, in_turn, promise, strict, trial
 from splitbrain.targets.toy import EVERYTHING, Planted, Toy, leaders
 
 
@@ -43,17 +42,16 @@ def raft(
         raise UsageError(f"raft: election_ms must be at least three times heartbeat_ms, got {election:g}")
     options = {"election_ms": round(election), "heartbeat_ms": round(heartbeat), "batch_ms": batch}
     options["snapshot_records"] = snapshot
-    return Toy(
+    return bundled(
         "raft",
-        NodeService("splitbrain.targets.stores.servers.raft:Raft", options=options),
+        options,
         CLAIMS,
-        workloads=EVERYTHING,
-        bugs=BUGS,
-        trials=TRIALS,
+        EVERYTHING,
+        BUGS,
+        TRIALS,
         variants=[SNAPSHOTS],
         membership=RaftMembership(),
         round_trips={"election_ms": 2},  # a vote must return before the next election
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -191,69 +189,58 @@ BUGS = (
         "stale-leader-reads",
         "a leader answers reads without checking that it still leads, so a deposed one returns stale values",
         ("non-linearizable", "linearizable"),
-        node_class="splitbrain.targets.stores.servers.raft:StaleLeaderReads",
     ),
     Planted(
         "unsynced-promises",
         "servers acknowledge votes and entries before they are durable, so a restart loses them",
         ("non-linearizable", "linearizable", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:UnsyncedPromises",
     ),
     Planted(
         "commits-old-terms",
         "a follower commits entries of a deposed leader's term, so servers hold different values",
         ("non-linearizable", "linearizable", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:CommitsOldTerms",
     ),
     Planted(
         "truncates-for-old-messages",
         "a follower truncates its log for a delayed message, and loses entries it has acknowledged",
         ("non-linearizable", "linearizable", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:TruncatesForOldMessages",
     ),
     Planted(
         "applies-repeats",
         "a command that the network delivered twice is applied twice, so an overwritten value comes back",
         ("non-linearizable", "linearizable", "duplicate-elements", "strict-serializable"),
-        node_class="splitbrain.targets.stores.servers.raft:AppliesRepeats",
         needs_repeats=True,
     ),
     Planted(
         "votes-twice",
         "a server votes for every candidate that asks, even twice in a term, so a term can have two leaders",
         ("non-linearizable", "linearizable", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:VotesTwice",
     ),
     Planted(
         "forgets-votes",
         "a restart resets the term and the vote to those in the log, so a server can vote twice in a term",
         ("non-linearizable", "linearizable", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:ForgetsVotes",
     ),
     Planted(
         "snapshots-without-memory",
         "snapshots omit which commands were applied, so a duplicate that arrives later is applied again",
         ("non-linearizable", "linearizable", "duplicate-elements", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:SnapshotsWithoutMemory",
         needs_repeats=True,
     ),
     Planted(
         "snapshots-without-tail",
         "compacting the journal to a snapshot also deletes entries that were acknowledged after it",
         ("non-linearizable", "linearizable", "duplicate-elements", "strict-serializable", "set-full"),
-        node_class="splitbrain.targets.stores.servers.raft:SnapshotsWithoutTail",
     ),
     Planted(
         "counts-who-left",
         "a removed server still counts towards majorities, so a leader can commit without a majority of members",
         ("non-linearizable", "linearizable"),
-        node_class="splitbrain.targets.stores.servers.raft:CountsWhoLeft",
     ),
     Planted(
         "deaf-leader",
         "a leader that can send but not receive stays leader, so no client is served while the partition lasts",
         ("unavailable", "availability"),
-        node_class="splitbrain.targets.stores.servers.raft:DeafLeader",
     ),
 )
 

@@ -7,8 +7,7 @@ from typing import Any
 
 from splitbrain.harness.basics.options import integer, number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, bundled, promise, trial
 from splitbrain.targets.toy import REGISTERS, TRANSACTIONS, Planted, Toy
 
 SHARDS_MAX = 1_000
@@ -30,15 +29,14 @@ def sharded(
         "rebalance_ms": round(number("sharded", "rebalance_ms", rebalance_ms, min=0, max=60_000)),
         "snapshot_records": integer("sharded", "snapshot_records", snapshot_records, min=1, max=1_000_000),
     }
-    return Toy(
+    return bundled(
         "sharded",
-        NodeService("splitbrain.targets.stores.servers.sharded:Sharded", options=options),
+        options,
         (*CLAIMS, CONTAINED) if shards >= SHARDS else CLAIMS,
-        workloads=(*REGISTERS, *TRANSACTIONS),
-        bugs=BUGS,
-        trials=TRIALS,
+        (*REGISTERS, *TRANSACTIONS),
+        BUGS,
+        TRIALS,
         variants=[_SNAPSHOTS],
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -108,60 +106,50 @@ BUGS = (
         "forgets-prepared",
         "an owner votes to commit before its part is durable, so a crash loses part of a committed transaction",
         LOST,
-        node_class="splitbrain.targets.stores.servers.sharded:ForgetsPrepared",
     ),
     Planted(
         "presumes-abort",
         "an owner in doubt aborts on its own, so half of a committed transaction is missing",
         LOST,
-        node_class="splitbrain.targets.stores.servers.sharded:PresumesAbort",
     ),
     Planted(
         "acknowledges-undecided",
         "a coordinator answers before the decision is logged, so an acknowledged transaction can be aborted",
         LOST,
-        node_class="splitbrain.targets.stores.servers.sharded:AcknowledgesUndecided",
     ),
     Planted(
         "goes-on-serving",
         "an owner keeps serving a shard after handing it over, so the shard has two owners and writes are lost",
         (*LOST, "stale-read", "non-linearizable"),
-        node_class="splitbrain.targets.stores.servers.sharded:GoesOnServing",
     ),
     Planted(
         "hands-over-too-soon",
         "a shard moves while transactions hold locks on its keys, so their writes stay on the old owner",
         LOST,
-        node_class="splitbrain.targets.stores.servers.sharded:HandsOverTooSoon",
     ),
     Planted(
         "reads-without-locks",
         "reads take no locks, so a transaction can observe partial effects of other transactions",
         SKEWED,
-        node_class="splitbrain.targets.stores.servers.sharded:ReadsWithoutLocks",
     ),
     Planted(
         "reads-uncommitted",
         "a read returns prepared values before they are committed everywhere, or although they are aborted",
         ("G1a", "G1b", "G1c", *SKEWED),
-        node_class="splitbrain.targets.stores.servers.sharded:ReadsUncommitted",
     ),
     Planted(
         "locks-too-late",
         "a transaction releases its read locks before it writes, and overwrites updates made in between",
         LOST,
-        node_class="splitbrain.targets.stores.servers.sharded:LocksTooLate",
     ),
     Planted(
         "validates-writes-alone",
         "values that a transaction only reads are not checked at commit, so they may have changed",
         ("G2-item", "G2-item-realtime"),
-        node_class="splitbrain.targets.stores.servers.sharded:ValidatesWritesAlone",
     ),
     Planted(
         "involves-everybody",
         "every transaction involves all servers, so one unreachable server stops them all",
         ("spread",),
-        node_class="splitbrain.targets.stores.servers.sharded:InvolvesEverybody",
     ),
 )

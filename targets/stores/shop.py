@@ -6,8 +6,7 @@ The server is implemented in `targets.stores.servers.shop`.
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, OFTEN, bundled, promise, trial
 from splitbrain.targets.toy import Planted, Toy
 
 
@@ -27,15 +26,14 @@ def shop(*, election_ms: float = 300, heartbeat_ms: float = 60, gossip_ms: float
     }
     if election_ms < 3 * heartbeat_ms:
         raise UsageError(f"shop: election_ms must be at least three times heartbeat_ms, got {election_ms:g}")
-    return Toy(
+    return bundled(
         "shop",
-        NodeService("splitbrain.targets.stores.servers.shop:Shop", options=options),
+        options,
         CLAIMS,
-        workloads=("shop",),
-        bugs=BUGS,
-        trials=TRIALS,
+        ("shop",),
+        BUGS,
+        TRIALS,
         round_trips={"election_ms": 2},  # as in raft
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -67,7 +65,6 @@ CLAIMS: tuple[Claim, ...] = (
     ),
 )
 
-OFTEN = {"interval": "2s"}
 CUTS = {"interval": "4s", "grudges": ["one", "majority", "primaries"]}
 LOAD = {"products": 40, "items": 40, "rate": 60}
 
@@ -83,24 +80,20 @@ BUGS = (
         "sells-from-pages",
         "the stock is checked on the product page instead of in the checkout, so sold-out items are sold again",
         ("oversold",),
-        node_class="splitbrain.targets.stores.servers.shop:SellsFromPages",
     ),
     Planted(
         "browses-through-checkout",
         "product pages also wait for the checkout, so browsing fails whenever ordering does",
         ("unavailable",),
-        node_class="splitbrain.targets.stores.servers.shop:BrowsesThroughCheckout",
     ),
     Planted(
         "orders-again",
         "an order that timed out is placed again although it may have succeeded, and so is booked twice",
         ("doubled-order",),
-        node_class="splitbrain.targets.stores.servers.shop:OrdersAgain",
     ),
     Planted(
         "never-refreshed",
         "a server keeps showing the first version of a page, ignoring changes made on other servers",
         ("stale-read", "divergent"),
-        node_class="splitbrain.targets.stores.servers.shop:NeverRefreshed",
     ),
 )

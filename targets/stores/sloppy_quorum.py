@@ -7,8 +7,7 @@ from typing import Any
 
 from splitbrain.harness.basics.options import number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import FAULTS, promise, trial
+from splitbrain.targets.stores.promises import FAULTS, OFTEN, SERVED_UNDER, bundled, promise, trial
 from splitbrain.targets.stores.quorum import sizes
 from splitbrain.targets.toy import Planted, Toy
 
@@ -27,20 +26,16 @@ def sloppy_quorum(
     """
     options: dict[str, Any] = dict(sizes("sloppy-quorum", n, r, w))
     options["handoff_ms"] = number("sloppy-quorum", "handoff_ms", handoff_ms, min=10, max=60_000)
-    return Toy(
+    return bundled(
         "sloppy-quorum",
-        NodeService("splitbrain.targets.stores.servers.sloppy_quorum:SloppyQuorum", options=options),
+        options,
         CLAIMS,
-        workloads=("read-write", "dns", "catalog"),
-        bugs=BUGS,
-        trials=TRIALS,
+        ("read-write", "dns", "catalog"),
+        BUGS,
+        TRIALS,
         round_trips={"round_trip_ms": 1},  # the server derives its timeout from it
-        every_node_serves=True,
     ).with_bug(bug)
 
-
-SERVED_UNDER = ("partition", "clock", "packet")
-"""Fault families under which the store remains fully available."""
 
 CLAIMS: tuple[Claim, ...] = (
     promise("sloppy-quorum-stale", {"not": "linearizable"}, *FAULTS, workload="read-write"),
@@ -61,7 +56,6 @@ CLAIMS: tuple[Claim, ...] = (
 The `dns` workload must not lose any update, because each name has only one writer.
 """
 
-OFTEN = {"interval": "2s"}
 ALONE = {"interval": "3s", "grudges": ["one", "halves", "random"]}
 """Partition options that often isolate one server. That server must then store writes for the other replicas."""
 
@@ -86,18 +80,15 @@ BUGS = (
         "hints-in-memory",
         "hints are kept in memory only, so a crash loses writes that only stand-in servers hold",
         ("lost-write",),
-        node_class="splitbrain.targets.stores.servers.sloppy_quorum:HintsInMemory",
     ),
     Planted(
         "hints-sent-once",
         "a hint is deleted when it is sent, not when it is confirmed, so a partition loses it",
         ("lost-write",),
-        node_class="splitbrain.targets.stores.servers.sloppy_quorum:HintsSentOnce",
     ),
     Planted(
         "hints-never-sent",
         "hints are never handed over, so replicas miss what was written while they were unreachable",
         ("divergent",),
-        node_class="splitbrain.targets.stores.servers.sloppy_quorum:HintsNeverSent",
     ),
 )

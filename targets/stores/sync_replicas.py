@@ -5,8 +5,7 @@ The server is implemented in `targets.stores.servers.sync_replicas`.
 
 from splitbrain.harness.basics.options import integer, number
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.system import NodeService
-from splitbrain.targets.stores.promises import in_turn, promise, strict, trial
+from splitbrain.targets.stores.promises import bundled, in_turn, promise, strict, trial
 from splitbrain.targets.toy import REGISTERS, TRANSACTIONS, Planted, Toy
 
 
@@ -26,16 +25,15 @@ def sync_replicas(
         "beat_ms": round(number("sync-replicas", "beat_ms", beat_ms, min=1, max=100)),
         "snapshot_records": integer("sync-replicas", "snapshot_records", snapshot_records, min=1, max=1_000_000),
     }
-    return Toy(
+    return bundled(
         "sync-replicas",
-        NodeService("splitbrain.targets.stores.servers.sync_replicas:SyncReplicas", options=options),
+        options,
         CLAIMS,
-        workloads=WORKLOADS,
-        bugs=BUGS,
-        trials=TRIALS,
+        WORKLOADS,
+        BUGS,
+        TRIALS,
         variants=[SNAPSHOTS],
         refutable_claims=strict("sync-replicas", _WITHOUT_LOCAL_READS),
-        every_node_serves=True,
     ).with_bug(bug)
 
 
@@ -94,12 +92,10 @@ BUGS = (
         "waits-for-most",
         "a write is acknowledged once most replicas have it, and the others still return the old value",
         ("non-linearizable", "linearizable"),
-        node_class="splitbrain.targets.stores.servers.sync_replicas:WaitsForMost",
     ),
     Planted(
         "reads-unacknowledged",
         "a replica returns writes that others may not have yet, so a later read elsewhere can return an older value",
         ("non-linearizable", "linearizable"),
-        node_class="splitbrain.targets.stores.servers.sync_replicas:ReadsUnacknowledged",
     ),
 )

@@ -14,7 +14,8 @@ from splitbrain.targets.protocols.request_errors import NotSent
 from splitbrain.targets.redis import routes
 from splitbrain.targets.redis.protocol import Redis
 from splitbrain.targets.redis.routes import slot_of
-from splitbrain.workloads.append import Append, Load
+from splitbrain.workloads.append import Append
+from splitbrain.workloads.transactions import Load
 from tests.targets.outcomes import outcomes
 from tests.targets.scripted_redis import HANG_UP, SILENCE, ScriptedRedis, in_turn
 

@@ -31,7 +31,7 @@ from typing import Any, Protocol
 from splitbrain.harness.node import Body, Host, RpcError
 from splitbrain.harness.node.errors import MALFORMED_REQUEST
 from splitbrain.targets.stores.servers.anti_entropy import Epidemic, Record
-from splitbrain.targets.stores.servers.state_machine import Key, Step, field, key_of, steps_of, transact
+from splitbrain.targets.stores.servers.state_machine import Key, Step, Transacting, transact
 
 # Replicated data types. Each type stores a map of entries, and defines how to join two versions of an entry.
 #
@@ -155,7 +155,7 @@ WAITING_MAX = 200
 """Maximum number of deltas that wait for their causes. Anti-entropy makes up for those that are dropped."""
 
 
-class Crdt(Epidemic):
+class Crdt(Epidemic, Transacting):
     """A server of the CRDT store. Takes the options of `Epidemic`."""
 
     def __init__(self, host: Host, *, batch_ms: float = 5, gossip_ms: int = 200) -> None:
@@ -167,21 +167,6 @@ class Crdt(Epidemic):
         self._waiting: list[Record] = []
 
     # Requests ---------------------------------------------------------------------------------------------------------
-
-    async def on_read(self, source: str, body: Body) -> Body:
-        [value] = await self._transact([["r", key_of(body), None]])
-        return {"type": "read_ok", "value": value}
-
-    async def on_write(self, source: str, body: Body) -> Body:
-        await self._transact([["w", key_of(body), field(body, "value")]])
-        return {"type": "write_ok"}
-
-    async def on_cas(self, source: str, body: Body) -> Body:
-        await self._transact([["is", key_of(body), field(body, "from")], ["w", key_of(body), field(body, "to")]])
-        return {"type": "cas_ok"}
-
-    async def on_txn(self, source: str, body: Body) -> Body:
-        return {"type": "txn_ok", "results": await self._transact(steps_of(body))}
 
     def on_status(self, source: str, body: Body) -> Body:
         return {"type": "status_ok", "role": "peer", "keys": len(self._values)}

@@ -38,7 +38,12 @@ from typing import Any
 from splitbrain.harness.node import Body, Host, RpcError
 from splitbrain.harness.node.errors import CRASH, TEMPORARILY_UNAVAILABLE, TIMEOUT, TXN_CONFLICT
 from splitbrain.targets.stores.servers.sharded_roles import ANSWER_S, Key, Owner, Pairs, conflict
-from splitbrain.targets.stores.servers.state_machine import Step, field, is_read_only, key_of, steps_of, transact
+from splitbrain.targets.stores.servers.state_machine import (
+    Step,
+    Transacting,
+    is_read_only,
+    transact,
+)
 
 PATIENCE_NS = 1_000_000_000
 """The time limit for retrying a transaction."""
@@ -60,7 +65,7 @@ class Work:
     values: dict[Key, Any]
 
 
-class Sharded(Owner):
+class Sharded(Owner, Transacting):
     """A server of the sharded store. Takes the options of `Directory`."""
 
     def __init__(self, host: Host, **options: Any) -> None:
@@ -68,22 +73,6 @@ class Sharded(Owner):
         self._taken = 0
 
     # Requests ---------------------------------------------------------------------------------------------------------
-
-    async def on_read(self, source: str, body: Body) -> Body:
-        [value] = await self._transact([["r", key_of(body), None]])
-        return {"type": "read_ok", "value": value}
-
-    async def on_write(self, source: str, body: Body) -> Body:
-        await self._transact([["w", key_of(body), field(body, "value")]])
-        return {"type": "write_ok"}
-
-    async def on_cas(self, source: str, body: Body) -> Body:
-        key = key_of(body)
-        await self._transact([["is", key, field(body, "from")], ["w", key, field(body, "to")]])
-        return {"type": "cas_ok"}
-
-    async def on_txn(self, source: str, body: Body) -> Body:
-        return {"type": "txn_ok", "results": await self._transact(steps_of(body))}
 
     def on_status(self, source: str, body: Body) -> Body:
         status = {"role": self.role, "leader": self.leader, "term": self.state.term}

@@ -6,7 +6,7 @@ from collections import OrderedDict, defaultdict
 from collections.abc import Callable
 from typing import Any
 
-from splitbrain.harness.node import Body, RpcError
+from splitbrain.harness.node import Body, Node, RpcError
 from splitbrain.harness.node.errors import MALFORMED_REQUEST, PRECONDITION_FAILED, TIMEOUT
 
 # The semantics of transactions on a key-value map, independent of how the map is stored.
@@ -70,6 +70,30 @@ def transact(value_of: Callable[[Key], Any], steps: list[Step]) -> tuple[list[An
         written[key] = after
         results.append(result)
     return results, written
+
+
+class Transacting(Node):
+    """A server that serves every request as a transaction."""
+
+    async def _transact(self, steps: list[Step]) -> list[Any]:
+        """Executes a transaction, and returns the result of each step."""
+        raise NotImplementedError
+
+    async def on_read(self, source: str, body: Body) -> Body:
+        [value] = await self._transact([["r", key_of(body), None]])
+        return {"type": "read_ok", "value": value}
+
+    async def on_write(self, source: str, body: Body) -> Body:
+        await self._transact([["w", key_of(body), field(body, "value")]])
+        return {"type": "write_ok"}
+
+    async def on_cas(self, source: str, body: Body) -> Body:
+        key = key_of(body)
+        await self._transact([["is", key, field(body, "from")], ["w", key, field(body, "to")]])
+        return {"type": "cas_ok"}
+
+    async def on_txn(self, source: str, body: Body) -> Body:
+        return {"type": "txn_ok", "results": await self._transact(steps_of(body))}
 
 
 def steps_of(body: dict[str, Any]) -> list[Step]:
