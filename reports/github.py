@@ -15,8 +15,8 @@ from pathlib import Path
 from splitbrain.harness.documents.gate import CaseDocument, GateDocument
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.gate import wording
+from splitbrain.harness.gate.wording import worded
 from splitbrain.reports.markdown import SUMMARY_BYTES_MAX, bounded, markdown
-from splitbrain.reports.sentences import worded
 from splitbrain.reports.text import clean
 
 ANNOTATIONS_MAX = 9

@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element, SubElement
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.documents.gate import CaseDocument, GateDocument, Objection, ReportedTest, ViolationDocument
 from splitbrain.harness.gate import wording
-from splitbrain.reports.sentences import worded
+from splitbrain.harness.gate.wording import worded
 from splitbrain.reports.text import neutral
 
 

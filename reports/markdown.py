@@ -1,7 +1,6 @@
-"""The results of `splitbrain gate` in Markdown, for a job summary or a pull request comment.
+"""Draws an outline as Markdown, such as that of a gate for a job summary or a pull request comment.
 
-Values returned by a target are placed in code spans or blocks, so that they are not interpreted as Markdown. Characters
-that would end a table cell are escaped.
+All text is escaped, or placed in code spans or blocks, so that a target's values are not interpreted as Markdown.
 """
 
 import re
@@ -11,11 +10,9 @@ from typing import NamedTuple
 
 from splitbrain.harness.basics.outline import Block, Detail, Outline, Row, Section, Span, Table, Text, spans, words
 from splitbrain.harness.basics.text import printable
-from splitbrain.harness.documents.gate import CaseDocument, EntryDocument, GateDocument, Objection, ViolationDocument
-from splitbrain.harness.gate import wording
-from splitbrain.harness.history.events import Property
+from splitbrain.harness.documents.gate import GateDocument
+from splitbrain.harness.gate import outline as gate
 from splitbrain.reports.outline import AddressOf, no_address
-from splitbrain.reports.sentences import worded
 from splitbrain.reports.text import clean
 
 SUMMARY_BYTES_MAX = 1024 << 10
@@ -24,46 +21,20 @@ SUMMARY_BYTES_MAX = 1024 << 10
 _CUT = "\n\n(truncated: the full results are in the JSON output)\n"
 
 _MARKS = {"fail": "❌", "error": "⚠️", "inconclusive": "❔", "pass": "✅"}
-"""The symbol for each verdict, most severe first."""
 
 
 def markdown(answer: GateDocument) -> str:
     """Returns the Markdown for a result document from `harness.gate.document`."""
-    cases = list(map(worded, answer["cases"]))
-    counts = {name: sum(case["verdict"] == name for case in cases) for name in _MARKS}
-    summary = ", ".join(f"{number} {name}" for name, number in counts.items() if number)
-    if any(case.get("tolerated") for case in cases):
-        summary += " (inconclusive claims are only warnings)"
-    lines = [
-        f"## {_MARKS[answer['verdict']]} splitbrain: {answer['verdict']}",
-        "",
-        f"{summary}; {wording.runs(answer)} in {answer['seconds']:.0f} s, from {_code(answer['file'])}",
-        "",
-        "| claim | target | faults | verdict | evidence |",
-        "| --- | --- | --- | --- | --- |",
-        *map(_row, sorted(cases, key=lambda case: list(_MARKS).index(case["verdict"]))),
-        *map(_objection, answer.get("objections", ())),
-        "",
-    ]
-    if "page" in answer:
-        lines += [f"The page {_code(answer['page'])} links each claim to its proof.", ""]
-    for case in cases:
-        if case["verdict"] == "fail" and case["shown"]:
-            lines += _counterexample(case, case["shown"])
-    if earlier := [f"- {_cell(wording.earlier_failure(failure))}" for failure in answer.get("earlier_failures", ())]:
-        lines += ["### Earlier failures", "", *earlier, ""]
-    stale = [entry for entry in answer["baseline"] if entry["state"] != "shown" or "warning" in entry]
-    lines += ["### Baseline", "", *map(_entry, stale), ""] if stale else []
-    if missed := [str(Property(one["kind"], one["message"], one["location"])) for one in answer.get("never_hit", ())]:
-        lines += ["### Never hit, or never succeeded", "", *fenced(missed), ""]
-    return bounded(printable("\n".join(lines), keep="\n\t"), SUMMARY_BYTES_MAX)
+    return bounded(drawn(gate.outline(answer)), SUMMARY_BYTES_MAX)
 
 
 def drawn(outline: Outline, address_of: AddressOf = no_address, level: Detail = Detail.VERBOSE) -> str:
     """Returns an outline as Markdown."""
     shown, writer = outline.at(level), _Writer(address_of)
     mark = f"{_MARKS[shown.verdict]} {shown.verdict}: " if shown.verdict else ""
-    opening = [f"## {mark}{writer.text(shown.headline)}", writer.text(shown.lead)]
+    subject = shown.subject and f"splitbrain {shown.subject}"
+    lead = ": ".join(filter(None, map(writer.text, (subject, shown.lead))))
+    opening = [f"## {mark}{writer.text(shown.headline)}", lead]
     return printable("\n\n".join(filter(None, [*opening, *writer.blocks(shown.blocks, 3)])), keep="\n\t") + "\n"
 
 
@@ -96,7 +67,9 @@ class _Writer(NamedTuple):
         return "\n".join(f"- {label}{self.text(row.text)}" for label, row in zip(labels, rows, strict=True))
 
     def text(self, text: Text) -> str:
-        return "".join(map(self._span, spans(text))).strip()
+        """A note has no line of its own here."""
+        parts = (" ·" * (span.tone == "note") + self._span(span) for span in spans(text))
+        return "".join(parts).removeprefix(" ·").strip()
 
     def _span(self, span: Span) -> str:
         if span.tone == "verdict":
@@ -124,46 +97,6 @@ def bounded(text: str, bytes_max: int) -> str:
     return content[:room].decode("utf-8", "ignore") + _CUT if room >= 0 else ""
 
 
-def _row(case: CaseDocument) -> str:
-    known = " (known)" if case["known"] else ""
-    cells = [
-        f"{_code(case['name'])}",
-        _code(case["target"]),
-        wording.faults(case),
-        f"{_MARKS[case['verdict']]} {case['verdict']}{known}",
-        _cell(case["why"]),
-    ]
-    return "| " + " | ".join(cells) + " |"
-
-
-def _objection(objection: Objection) -> str:
-    verdict = objection["verdict"]
-    return f"| {_code(objection['name'])} | | | {_MARKS[verdict]} {verdict} | {_cell(objection['why'])} |"
-
-
-def _counterexample(case: CaseDocument, shown: ViolationDocument) -> list[str]:
-    follow_up = wording.follow_up(case)
-    return [
-        f"<details><summary>{_html(case['name'])}: {_html(shown['anomaly'])}</summary>",
-        "",
-        *fenced([f"{case['file']}:{case['line']}", *wording.explanation(shown)]),
-        "",
-        "Replay with:",
-        "",
-        *fenced([shown["command"]], "sh"),
-        "",
-        *([*fenced(follow_up), ""] if follow_up else []),
-        "</details>",
-        "",
-    ]
-
-
-def _entry(entry: EntryDocument) -> str:
-    where = f"{entry['file']}:{entry['line']}"
-    names = ", ".join(map(_code, filter(None, [entry["claim"], entry["anomaly"], entry.get("cause")])))
-    return f"- {_code(where)} {names}: {_cell(wording.entry_status(entry))}"
-
-
 def fenced(lines: list[str], language: str = "") -> list[str]:
     """Returns a code block whose fence is longer than any run of backticks in the lines."""
     texts = [clean(line).replace("\n", " ") for line in lines]
@@ -176,14 +109,5 @@ def _code(text: str) -> str:
     return "`" + _flat(text).replace("`", "'").replace("|", "\\|") + "`"
 
 
-def _cell(text: str) -> str:
-    """Escapes the Markdown and HTML syntax in the text of a table cell."""
-    return re.sub(r"([\\`*_{}\[\]<>()#+!|~&@-])", r"\\\1", _flat(text))
-
-
 def _flat(text: str) -> str:
     return clean(text, 600).replace("\n", " ").replace("\r", " ")
-
-
-def _html(text: str) -> str:
-    return _flat(text).replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")

@@ -21,7 +21,6 @@ from splitbrain.harness.basics.outline import Detail, words
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.explaining.finding import plain
 from splitbrain.harness.timeline.entries import printed_type
-from splitbrain.reports.addresses import violation_address
 from splitbrain.reports.charts import is_tall
 from splitbrain.reports.text import FILTERS, anchor, clean
 
@@ -91,7 +90,7 @@ def environment() -> Environment:
     made.filters["printed"] = printed_checker_name
     made.filters["printed_type"] = printed_type
     made.filters["words"] = words
-    made.globals.update(PAGE=Detail.PAGE, anchor=anchor, violation_address=violation_address)
+    made.globals.update(PAGE=Detail.PAGE, anchor=anchor)
     made.tests["tall"] = is_tall
     return made
 

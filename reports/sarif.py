@@ -20,7 +20,7 @@ from splitbrain import __version__
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.documents.gate import CaseDocument, GateDocument
 from splitbrain.harness.gate import wording
-from splitbrain.reports.sentences import worded
+from splitbrain.harness.gate.wording import worded
 from splitbrain.reports.text import clean
 
 SCHEMA = "https://json.schemastore.org/sarif-2.1.0.json"

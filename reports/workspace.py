@@ -15,6 +15,7 @@ from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents.run import Finding, is_about
+from splitbrain.harness.explaining.cause import violation_id
 from splitbrain.harness.explaining.finding import sentence
 from splitbrain.harness.explaining.records import joined, plain_value
 from splitbrain.harness.explaining.subject import Cited, Subject, subject_of
@@ -24,7 +25,6 @@ from splitbrain.harness.native import Recorder
 from splitbrain.harness.timeline.entries import cycle_steps, period_ns, printed_type, transaction_names
 from splitbrain.harness.timeline.values import Access, accesses_before, accesses_of, missed_value
 from splitbrain.harness.verdicts.witness import invocations_of
-from splitbrain.reports.addresses import violation_id
 from splitbrain.reports.counterexample import Counterexample, counterexample
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.operations import MARKS_MAX, Violation

@@ -125,7 +125,9 @@ class Section(NamedTuple):
         caption: How to read the section. The terminal prints it after the title.
         id: The section's anchor. The page's menu has an entry for each outermost section with an anchor and a title.
         brief_max: The number of blocks that `Detail.BRIEF` shows. The others are counted.
+        verbose_max: The same for `Detail.VERBOSE`.
         look: How a page presents it. A `folded` section opens on a click.
+        is_apart: Whether an empty line precedes it even if it has no title and follows the headline.
     """
 
     title: Text
@@ -134,7 +136,9 @@ class Section(NamedTuple):
     caption: Text = ""
     id: str = ""
     brief_max: int = ITEMS_MAX
+    verbose_max: int = ITEMS_MAX
     look: Literal["panel", "folded", "violation", "known"] = "panel"
+    is_apart: bool = False
 
 
 Block = Row | Table | Chart | Section
@@ -169,7 +173,8 @@ def _blocks_at(blocks: Iterable[Block], level: Detail) -> Iterator[Block]:
                 yield _table_at(block, level)
                 yield from _counted(len(block.rows) - ITEMS_MAX, "--json")
             case Section() if inner := list(_blocks_at(block.blocks, level)):
-                most, where = (block.brief_max, "the page") if level is Detail.BRIEF else (ITEMS_MAX, "--json")
+                most = {Detail.BRIEF: block.brief_max, Detail.VERBOSE: block.verbose_max}.get(level, ITEMS_MAX)
+                where = "--json" if level is Detail.PAGE else "the page"
                 title, caption = _text_at(block.title, level), _text_at(block.caption, level)
                 kept = [*inner[:most], *_counted(len(inner) - most, where)]
                 yield block._replace(title=title, caption=caption, blocks=kept)

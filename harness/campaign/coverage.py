@@ -116,6 +116,18 @@ class Coverage(NamedTuple):
         )
 
 
+def narrowed(found: CampaignDocument, target: str) -> CampaignDocument:
+    """Returns a document in which the fields that `coverage_rows` reads concern only one target."""
+    return {
+        **found,
+        "experiments": {target: found["experiments"][target]},
+        "claims": [claim for claim in found["claims"] if claim["target"] == target],
+        "unchecked": [claim for claim in found["unchecked"] if claim["target"] == target],
+        "failures": [failure for failure in found["failures"] if failure["target"] == target],
+        "situations": [row for row in found["situations"] if row["target"] == target],
+    }
+
+
 def open_failures(found: CampaignDocument) -> list[CampaignFailure]:
     """Returns the failures that the current build has shown in earlier invocations only, and that are not gone."""
     return [failure for failure in found["failures"] if failure.get("state") == "open" and not failure["here"]]
@@ -469,12 +481,6 @@ def caveats(document: CampaignDocument, exits_max: int | None = None) -> Iterato
         features = ", ".join(refused["features"])
         text = f"the simulator lacks {features}, which the program requested, so it may act differently on Linux"
         yield Caveat("limits", refused["target"], text)
-
-
-def changes(document: CampaignDocument) -> dict[str, str]:
-    """Returns a sentence for each target that has changed since the previous invocation."""
-    new = (change for change in document.get("changes", ()) if change["call"] == document["call"])
-    return {change["target"]: f"{change['what']}, so the earlier runs no longer count" for change in new}
 
 
 def impossible(document: CampaignDocument) -> dict[str, list[str]]:

@@ -327,18 +327,14 @@ class Cell(NamedTuple):
     is_damage: bool = False
 
 
+REPORT = "report"
+"""The words of a proof that adds nothing to its cell."""
+
 Rows = Sequence[Sequence[Cell]]
 """The first cell of each row names it."""
 
 NOT_TESTED = Cell("not tested", is_known=False)
 NOT_MEASURED = Cell("not measured", is_known=False)
-
-
-def proofs(headings: Sequence[str], rows: Rows) -> Iterator[tuple[str, Proof]]:
-    """Yields every proof of a table, after the names of its row and its column."""
-    for row in rows:
-        for heading, cell in zip(headings, row, strict=True):
-            yield from ((f"{row[0].text}, {heading}", proof) for proof in cell.proofs)
 
 
 # The cells of the table of situations in words, and the sentences below it.
@@ -403,7 +399,7 @@ def _cells(row: SituationRow) -> list[Cell]:
     ]
 
 
-def _shown(text: str, cell: ProvingRun, detail: str = "report", *, is_damage: bool = False) -> Cell:
+def _shown(text: str, cell: ProvingRun, detail: str = REPORT, *, is_damage: bool = False) -> Cell:
     return Cell(text, [Proof(detail, cell["run"])], is_damage=is_damage)
 
 
@@ -453,7 +449,7 @@ def _share(cell: LossCell) -> str:
 def _model(cell: StrongestModelCell | None) -> Cell:
     if cell is None:
         return NOT_MEASURED
-    detail = f"not {cell['refuted']}" if cell["refuted"] else "report"
+    detail = f"not {cell['refuted']}" if cell["refuted"] else REPORT
     if cell["model"] is None and cell["is_undecided"]:
         return _shown("undecided" if cell["refuted"] else NOT_MEASURED.text, cell, detail)._replace(is_known=False)
     return _shown(cell["model"] or "none", cell, detail)

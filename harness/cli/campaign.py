@@ -18,12 +18,12 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import machines
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign import fixes, phases, recording, results, runner, tables, written_claims
+from splitbrain.harness.campaign import fixes, phases, recording, results, runner, written_claims
 from splitbrain.harness.campaign.fixes import EarlierFailures
 from splitbrain.harness.campaign.isolation import Survey
 from splitbrain.harness.campaign.phases import Agenda, run_phases
 from splitbrain.harness.campaign.progress import CampaignProgress, KnownRows
-from splitbrain.harness.campaign.summary import Continuation, larger_limit, show_brief, show_summary
+from splitbrain.harness.campaign.summary import Invocation, larger_limit, outline
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS, limit_s
 from splitbrain.harness.cli.plan_options import quotas_from
 from splitbrain.harness.documents.campaign import CampaignDocument, CampaignFailure
@@ -48,6 +48,7 @@ from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import Bounds, NothingClaimed, SearchSpace, expanded_families, menu
 from splitbrain.harness.search.survey import Tour
 from splitbrain.harness.secrets.confidential import Confidential
+from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.terminal.progress import prepared_target
 
@@ -206,17 +207,15 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     found = with_page(fixes.with_results(found, earlier.verifications), runs_root)
     if as_json:
         echo(json.dumps(found))
-    elif is_brief:
-        continuation = Continuation(larger_limit(given_limits, found["runs"]), bounds.cluster != "sim")
-        with saving():
-            if given["verbose"]:
-                tables.show_answer(found, runs_root)
-            fix_rows = fixes.retest_rows(found, earlier.verifications, targets[0])
-            show_brief(found, runs_root, specs[0].name, fix_rows, continuation)
     else:
-        show = tables.show_answer if given["verbose"] else show_summary
         with saving():
-            show(found, runs_root)
+            invocation = Invocation(
+                runs_root,
+                larger_limit(given_limits, found["runs"]),
+                redoes_essentials=is_brief and bounds.cluster != "sim",
+                fix_rows=list(fixes.retest_rows(found, earlier.verifications, targets[0])),
+            )
+            show.draw(outline(found, invocation), verbose=given["verbose"])
     if ending is not None:
         if found["verdict"] != "fail":
             raise ending

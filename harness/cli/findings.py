@@ -95,7 +95,7 @@ def _write_isolation_table(name: str, record: Record, runs_root: Path) -> str:
 
     if rows := isolation_table(record):
         with saving():
-            write = plugins.load("outputs", "splitbrain.reports.campaign.isolation:write_isolation")
+            write = plugins.load("outputs", "splitbrain.reports.campaign.page:write_isolation")
             return str(write(runs_root / FOLDER / name / "isolation.md", rows, runs_root))
     return ""
 

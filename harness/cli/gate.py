@@ -17,15 +17,17 @@ from splitbrain.harness.batch import machines
 from splitbrain.harness.cli.options import limit_s
 from splitbrain.harness.cli.plan_options import quotas_from
 from splitbrain.harness.documents.gate import GateDocument
-from splitbrain.harness.gate import baseline, claims_file, document, scheduler, terminal, wording
+from splitbrain.harness.gate import baseline, claims_file, document, scheduler, wording
 from splitbrain.harness.gate.baseline import Accepted
 from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.gate.claims_file import Case
 from splitbrain.harness.gate.memory import Memory
+from splitbrain.harness.gate.outline import outline
 from splitbrain.harness.gate.terminal import GateProgress
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running.admission import admit
+from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving, settled
 from splitbrain.harness.terminal.progress import prepared_plan, probed_plan
 
@@ -224,7 +226,7 @@ def _show(result: GateDocument, as_json: bool, github: bool | None) -> None:
         echo(json.dumps(result))
     else:
         with saving():
-            terminal.show_answer(result)
+            show.draw(outline(result))
     if github or (github is None and os.environ.get("GITHUB_ACTIONS") == "true"):
         with saving():
             plugins.load("outputs", "github")(result, os.environ)

@@ -3,13 +3,15 @@
 
 import math
 import re
+import zlib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from splitbrain.harness.basics.outline import Row
+from splitbrain.harness.basics.outline import Link, Row, Span
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.basics.text import name_list, printable
+from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.contracts.abilities import CLIENTS, NOISE, SPLITS, STAGGER, STALLS, Place, Series
+from splitbrain.harness.documents.commands import SMALLEST_RUN
 from splitbrain.harness.documents.run import Cause, Delay, FailingShare, Finding, Standing
 from splitbrain.harness.explaining.records import faults_in_words, joined
 from splitbrain.harness.history.events import markers
@@ -214,15 +216,19 @@ _FRAME = re.compile(r"\s*(?:[\^~}]+$|at \S|File \"|/\S+:\d+|Traceback |goroutine
 
 def finding_lines(finding: Finding, witness: Sequence[str] = ()) -> list[str]:
     """Returns the whole finding, without control characters. `witness` has the operations of its proof."""
+    return list(map(str, whole_finding(finding, witness)))
+
+
+def whole_finding(finding: Finding, witness: Sequence[str] = ()) -> list[Row]:
     operations = [line for line in witness if line not in (*finding["quoted"], *finding.get("requests", ()))]
     proof = [Row.labelled("" if place else "proof", line) for place, line in enumerate(operations)]
-    return [printable(finding["headline"]), *map(str, (*finding_rows(finding), *proof, *next_rows(finding)))]
+    return [Row("", finding["headline"]), *finding_rows(finding), *proof, *next_rows(finding)]
 
 
 def finding_rows(finding: Finding) -> Iterator[Row]:
     """Yields what follows the headline, beginning with the cause and the steps."""
     if finding["conclusion"]:
-        yield Row("", finding["conclusion"])
+        yield Row("", Span(finding["conclusion"], "strong"))
     for step in finding["story"]:
         yield Row.step(seconds(step["time_ns"]), step["sentence"], is_trouble=step["is_trouble"])
     yield from map(Row.quoted, (*abridged(finding["quoted"]), *finding.get("requests", ())))
@@ -255,6 +261,24 @@ def anomaly_name(anomaly: str, finding: Finding) -> str:
 
 def next_rows(finding: Finding) -> list[Row]:
     return [Row.labelled("next", finding["next"], is_copied=True)] if finding["next"] else []
+
+
+def violation_id(message: str, proof: Sequence[int]) -> str:
+    """Names a violation within its run. Unlike its number, this is known to a page that has only its finding."""
+    return f"{zlib.crc32(ascii((message, *proof)).encode()):08x}"
+
+
+def smallest_of(finding: Finding) -> str:
+    """Returns the directory of the smallest failing run, or "". A stored finding must not lead anywhere else."""
+    name = finding.get("smallest", "")
+    return name if re.fullmatch(SMALLEST_RUN, name) else ""
+
+
+def link_to(run: str, finding: Finding | None) -> Link:
+    """Returns the link to the violation that a finding tells of. After a reduction, that is in the smallest run."""
+    if finding is None:
+        return Link(run)
+    return Link(run, f"finding={violation_id(finding['message'], finding['proof'])}", smallest_of(finding))
 
 
 def abridged(quoted: Sequence[str]) -> list[str]:

@@ -3,6 +3,7 @@
 
 from pathlib import Path
 
+from splitbrain.harness.basics.outline import Row, words
 from splitbrain.harness.basics.text import common_prefix_length, few, shortened, under_faults
 from splitbrain.harness.documents.gate import (
     CaseDocument,
@@ -12,6 +13,7 @@ from splitbrain.harness.documents.gate import (
     ViolationDocument,
 )
 from splitbrain.harness.explaining import cause
+from splitbrain.harness.explaining.finding import plain
 
 _STATES = {
     "recurred": "is still there",
@@ -113,19 +115,33 @@ def anomaly_name(violation: ViolationDocument) -> str:
 
 
 def explanation(violation: ViolationDocument) -> list[str]:
-    """Returns the lines of a violation's finding. A run that was not saved has only its message and its proof."""
-    finding = violation.get("finding")
-    basis = [violation["basis"]] if "basis" in violation else []
-    if finding is None:
-        return [violation["message"], *violation["witness"], *basis]
-    return [*cause.finding_lines(finding, violation["witness"]), *basis]
+    """Returns `explanation_rows` as text. A bare message keeps its line breaks."""
+    return [str(row) if "finding" in violation else words(row.text) for row in explanation_rows(violation)]
+
+
+def explanation_rows(violation: ViolationDocument) -> list[Row]:
+    """Returns the finding of a violation. A run that was not saved has only its message and its proof."""
+    basis = [Row("", violation["basis"])] if "basis" in violation else []
+    if finding := violation.get("finding"):
+        return [*cause.whole_finding(finding, violation["witness"]), *basis]
+    return [Row("", violation["message"]), *(Row("", line, kind="quoted") for line in violation["witness"]), *basis]
 
 
 def follow_up(case: CaseDocument) -> list[str]:
-    """Returns the lines that say what to do about a failed case."""
+    return [f"{purpose}: {command}" for purpose, command in follow_up_commands(case).items()]
+
+
+def follow_up_commands(case: CaseDocument) -> dict[str, str]:
+    """Returns the commands that deal with a failed case, by the words that introduce them."""
     if not (commands := case.get("follow_up")):
-        return []
-    return [
-        f"to make it a regression test, run: {commands['regression']}",
-        f"to see whether the previous commit has it too, build that commit and run: {commands['other_build']}",
-    ]
+        return {}
+    return {
+        "to make it a regression test, run": commands["regression"],
+        "to see whether the previous commit has it too, build that commit and run": commands["other_build"],
+    }
+
+
+def worded(case: CaseDocument) -> CaseDocument:
+    """Returns a copy of a case whose messages are rewritten by `plain`."""
+    shown = case["shown"]
+    return {**case, "why": plain(case["why"]), "shown": shown and shown | {"message": plain(shown["message"])}}

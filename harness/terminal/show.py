@@ -30,7 +30,7 @@ from splitbrain.harness.verdicts.crashes import crashes
 from splitbrain.harness.verdicts.witness import quoted_log
 
 if TYPE_CHECKING:
-    from splitbrain.harness.basics.json_types import JsonObject
+    from splitbrain.harness.documents.campaign import NeverHit
     from splitbrain.harness.documents.run import OperationCounts
     from splitbrain.harness.history.faults import FaultDocument
     from splitbrain.harness.plans.plan import Plan
@@ -105,9 +105,15 @@ def draw(whole: Outline, *, verbose: bool = False) -> None:
     totals = f" ({_markup(shown.lead)})" if shown.lead else ""
     print_row(out, shown.verdict and f"{verdict(shown.verdict)}  ", f"[bold]{_markup(shown.headline)}[/]{totals}")
     for place, block in enumerate(shown.blocks):
-        if isinstance(block, Section) and (place or block.title):
+        is_apart = isinstance(block, Section) and (place or block.is_apart)
+        if is_apart or _borders_on_title(shown.blocks, place):
             out.print()
         _draw(out, block)
+
+
+def _borders_on_title(blocks: Sequence[Block], place: int) -> bool:
+    """Returns whether a block is a section with a title, or follows one."""
+    return any(isinstance(block, Section) and block.title for block in blocks[max(place - 1, 0) : place + 1])
 
 
 def _draw(out: Console, block: Block) -> None:
@@ -122,7 +128,7 @@ def _draw(out: Console, block: Block) -> None:
             if block.title:
                 out.print(f"[bold]{_markup(block.title)}[/]" + (f": {_markup(block.caption)}" if block.caption else ""))
             for place, inner in enumerate(block.blocks):
-                if place and isinstance(inner, Section) and inner.title:
+                if place and _borders_on_title(block.blocks, place):
                     out.print()
                 _draw(out, inner)
 
@@ -272,14 +278,12 @@ def _facts(result: Outcome) -> dict[str, list[str]]:
     return facts
 
 
-def never_hit(out: Console, missed: Sequence[JsonObject]) -> None:
-    """Prints the assertions and test commands that did not succeed in any run."""
-    for entry in missed[:NEVER_HIT_MAX]:
-        kind, message, location = (str(entry[field]) for field in ("kind", "message", "location"))
-        never = "never succeeded" if kind == COMMAND else "never hit"
-        out.print(f"{never}: {plain(Property(kind, message, location))}")
-    if len(missed) > NEVER_HIT_MAX:
-        out.print(f"never hit: {len(missed) - NEVER_HIT_MAX:,} more, which --json lists")
+def never_hit(missed: Sequence[NeverHit]) -> Section:
+    """Lists the assertions and test commands that did not succeed in any run."""
+    properties = (Property(entry["kind"], entry["message"], entry["location"]) for entry in missed)
+    rows = [Row("", f"{'never succeeded' if one.kind == COMMAND else 'never hit'}: {one}") for one in properties]
+    title = "assertions and test commands that no run has hit"
+    return Section(title, rows, brief_max=NEVER_HIT_MAX, verbose_max=NEVER_HIT_MAX)
 
 
 def moment(kept: Moment) -> None:

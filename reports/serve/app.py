@@ -17,13 +17,15 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from splitbrain.harness.basics.errors import SplitbrainError
+from splitbrain.harness.campaign.tables import targets_of
 from splitbrain.harness.documents.commands import SMALLEST_RUN
-from splitbrain.reports.campaign.page import context as campaign_context
+from splitbrain.harness.gate.outline import outline as gate_outline
+from splitbrain.reports.campaign.page import illustrated
 from splitbrain.reports.serve import campaign_chart, download, gates, links, pair, trends
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.commands import PAGE_GROUPS
 from splitbrain.reports.serve.facts import RunFacts
-from splitbrain.reports.serve.gate_page import gate_context
+from splitbrain.reports.serve.gate_page import saved_run
 from splitbrain.reports.serve.index import Index, Snapshot
 from splitbrain.reports.serve.judging import Judge
 from splitbrain.reports.serve.live import Watcher
@@ -213,20 +215,28 @@ class Site:
 
     def gate(self, request: Request) -> Response:
         found = gates.one(self.store, request.path_params["name"])
-        address = partial(links.evidence_address, self.store)
-        shown = gate_context(found.document, self.store, address) if found.document else {}
-        return page("gate", status=200, refresh=None, gate=found, **shown)
+        outline = found.document and gate_outline(found.document)
+        return page("gate", gate=found, outline=outline, address_of=self._address_of)
 
     def every_campaign(self, request: Request) -> Response:
         return page("campaigns", found=self.campaigns.every())
 
     def campaign(self, request: Request) -> Response:
         found = self.campaigns.one(request.path_params["name"])
-        shown = (
-            campaign_context(self.campaigns._with_findings(found.document), found.profiles) if found.document else {}
+        document = found.document and self.campaigns.with_findings(found.document)
+        return page(
+            "campaign",
+            campaign=found,
+            outline=document and illustrated(document),
+            targets=document and targets_of(document),
+            over_time=campaign_chart.over_time,
+            address_of=self._address_of,
         )
-        shown |= {"campaign": found, "over_time": campaign_chart.over_time, "address_of": self.campaigns.address_of}
-        return page("campaign", status=200, refresh=None, **shown)
+
+    def _address_of(self, path: str, smallest: str) -> str:
+        """Returns the address of a run's report, or "" if the run is gone."""
+        name = saved_run(self.store, path)
+        return links.evidence_address(self.store, name, smallest) if name else ""
 
     def _run(self, request: Request) -> tuple[RunName, RunFacts]:
         name = _name(request)

@@ -11,22 +11,21 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.campaign.results import document, findings, verdict_of
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.campaign import CampaignDocument, CampaignFailure
 from splitbrain.harness.documents.run import Finding, RunDocument
+from splitbrain.harness.explaining.cause import smallest_of
+from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import FOLDER, Record, lines
 from splitbrain.harness.search.recorded_run import RECORD_FILE, Run
-from splitbrain.reports.addresses import smallest_of
-from splitbrain.reports.serve import links
 from splitbrain.reports.serve.facts import VERDICT_BYTES_MAX
 from splitbrain.reports.serve.store import Missing, RunName, Store, entries, named
 from splitbrain.reports.text import show
 
 CAMPAIGNS_MAX = 200
 BYTES_MAX = 256 << 20
-CALLS_MAX, FAILURES_MAX, KEPT_MAX, TARGETS_MAX = 60, 100, 12, 4
+CALLS_MAX, FAILURES_MAX, TARGETS_MAX = 60, 100, 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,19 +42,6 @@ class CallFacts:
     count: Mapping[str, int]
     distinct: int
     new: int
-
-
-@dataclass(frozen=True, slots=True)
-class FailureFacts:
-    """A distinct failure of a campaign.
-
-    `kept` lists the saved runs that had this failure, newest first. `smallest` is the run that the campaign offers.
-    """
-
-    failure: CampaignFailure
-    smallest: RunName | None
-    kept: Sequence[RunName]
-    more: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,11 +71,6 @@ class CampaignFacts:
         names = sorted({run.target for run in self.record.runs})
         more = f" and {len(names) - TARGETS_MAX} more" if len(names) > TARGETS_MAX else ""
         return ", ".join(names[:TARGETS_MAX]) + more
-
-    @property
-    def profiles(self) -> JsonObject:
-        """The latest measurements of each target, as they are stored."""
-        return {line["target"]: line.get("measured") for line in self.record.profiles if "target" in line}
 
     @property
     def open(self) -> int:
@@ -131,17 +112,6 @@ class Campaigns:
                 self._known[name] = known
             return known[1]
 
-    def failures(self, campaign: CampaignFacts) -> list[FailureFacts]:
-        """Returns a campaign's distinct failures. Each failure lists only the runs whose directories still exist."""
-        runs = {finding.fingerprint: finding for finding in findings(campaign.record.runs)}
-        failures = campaign.document["failures"][:FAILURES_MAX] if campaign.document else ()
-        return [self._failure(one, runs[one["fingerprint"]].runs) for one in failures]
-
-    def _failure(self, failure: CampaignFailure, runs: Sequence[Run]) -> FailureFacts:
-        folders = list(dict.fromkeys(run.folder for run in reversed(runs) if run.folder))
-        kept = [name for folder in folders[:KEPT_MAX] if (name := self._kept(folder))]
-        return FailureFacts(failure, self._kept(failure["run"]), kept, max(len(folders) - KEPT_MAX, 0))
-
     def _explained(self, failure: CampaignFailure) -> CampaignFailure:
         """Adds the finding that the best run has stored, unless it may concern another failure of that run."""
         with suppress(UsageError):
@@ -152,12 +122,7 @@ class Campaigns:
                     failure["subject"] or failure["cause"]
                 )
                 if is_only_of_type or finding["message"] == failure["message"]:
-                    finding = self._of_smallest(name, finding)
-                    return {
-                        **failure,
-                        "finding": finding,
-                        "evidence": [*finding["quoted"], *finding.get("requests", ())],
-                    }
+                    return {**failure, "finding": self._of_smallest(name, finding)}
         return failure
 
     def _of_smallest(self, name: RunName, recorded: Finding) -> Finding:
@@ -173,21 +138,9 @@ class Campaigns:
         stored = self._store.read(*folder, "verdict.json", bytes_max=VERDICT_BYTES_MAX)
         return reading.parse(RunDocument, stored, "verdict.json").get("finding")
 
-    def _with_findings(self, document: CampaignDocument) -> CampaignDocument:
+    def with_findings(self, document: CampaignDocument) -> CampaignDocument:
         failures = document["failures"]
         return {**document, "failures": [*map(self._explained, failures[:FAILURES_MAX]), *failures[FAILURES_MAX:]]}
-
-    def address_of(self, folder: str, smallest: str = "") -> str:
-        """Returns the address of a run's report, or "" if the run is gone."""
-        name = self._kept(folder)
-        return links.evidence_address(self._store, name, smallest) if name else ""
-
-    def _kept(self, folder: str) -> RunName | None:
-        with suppress(Missing):
-            name = RunName.of(folder)
-            with self._store.folder(name.target, name.run):
-                return name
-        return None
 
 
 def _read(name: str, descriptor: int, status: os.stat_result) -> CampaignFacts:
@@ -201,7 +154,10 @@ def _read(name: str, descriptor: int, status: os.stat_result) -> CampaignFacts:
     except UsageError as refusal:
         return CampaignFacts(name, status.st_mtime, show(str(refusal), 400))
     call = max(len(record.calls) - 1, 0)
-    return CampaignFacts(name, status.st_mtime, "", record, document(name, record, call, 0.0), _calls(record))
+    found = document(name, record, call, 0.0)
+    latest = {line["target"]: Profile.from_json(line.get("measured")) for line in record.profiles if "target" in line}
+    found["profiles"] = {target: profile.to_json() for target, profile in latest.items() if profile}
+    return CampaignFacts(name, status.st_mtime, "", record, found, _calls(record))
 
 
 def _calls(record: Record) -> list[CallFacts]:

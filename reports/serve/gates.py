@@ -11,9 +11,7 @@ from dataclasses import dataclass
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.gate import GateDocument
-from splitbrain.reports.serve.gate_page import CaseFacts, cases_of
 from splitbrain.reports.serve.store import Missing, Store, entries, named, whole
-from splitbrain.reports.text import show
 
 FOLDER = "gates"
 BYTES_MAX = 8 << 20
@@ -22,20 +20,16 @@ GATES_MAX = 200
 
 @dataclass(frozen=True, slots=True)
 class GateFacts:
-    """The result of a gate. If the result file is invalid, `problem` gives the reason and the data is empty."""
+    """The result of a gate. If the result file is invalid, `problem` gives the reason and there is no document."""
 
     name: str
     written_s: float
-    file: str = ""
-    verdict: str = "unreadable"
-    runs: int = 0
-    seconds: float = 0.0
-    cases: tuple[CaseFacts, ...] = ()
     problem: str = ""
     document: GateDocument | None = None
 
-    def count(self, verdict: str) -> int:
-        return sum(case.verdict == verdict for case in self.cases)
+    @property
+    def verdict(self) -> str:
+        return self.document["verdict"] if self.document else "unreadable"
 
 
 def every(store: Store) -> list[GateFacts]:
@@ -60,5 +54,4 @@ def one(store: Store, name: str) -> GateFacts:
             gate = reading.parse(GateDocument, whole(descriptor, f"{FOLDER}/{file}", BYTES_MAX), file)
         except (Missing, UsageError) as problem:
             return GateFacts(name, written_s, problem=str(problem))
-    claims_file, cases = show(gate["file"], 120), cases_of(gate, store)
-    return GateFacts(name, written_s, claims_file, gate["verdict"], gate["runs"], gate["seconds"], cases, document=gate)
+    return GateFacts(name, written_s, document=gate)

@@ -14,7 +14,7 @@ from splitbrain.reports.serve.guard import report_policy
 from splitbrain.reports.serve.store import Missing
 
 SHELL = Shell(
-    styles=(*STYLES, "serve/serve.css", "findings/findings.css", "campaign/campaign.css", "gate/gate.css"),
+    styles=(*STYLES, "serve/serve.css", "outline.css", "campaign/campaign.css"),
     scripts=(SCRIPT, "serve/serve.js"),
     allows="form-action 'self'; connect-src 'self'",
 )

@@ -8,15 +8,17 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.campaign.results import document
-from splitbrain.harness.campaign.situations import NOT_MEASURED, NOT_TESTED, Cell
 from splitbrain.harness.search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.recorded_run import Failure
-from splitbrain.reports.campaign.diagram import WIDTH
-from splitbrain.reports.campaign.measured import measured
-from splitbrain.reports.campaign.page import context, write_campaign
+from splitbrain.reports.campaign.diagram import WIDTH, diagram
+from splitbrain.reports.campaign.page import write_campaign
+from splitbrain.reports.campaign.system import System
+from splitbrain.reports.campaign.tallies import entries
 from tests.harness.campaign.accounts import DRIFT, STEPS, answer, kill, lost, random_system, run_with, scope
 from tests.harness.campaign.runs import FAIL, ran
+from tests.harness.terminal.snapshots import FINDING
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
 from tests.reports.first_screen import check_first_screen, on_each_screen
@@ -72,22 +74,22 @@ def test_the_picture_marks_each_service_and_dependency(tmp_path: Path) -> None:
     assert {link.attributes["href"] for link in page.all("a")} <= anchors
 
 
-def test_a_pass_says_what_was_not_tried_and_has_no_tick(tmp_path: Path) -> None:
+def test_a_pass_says_what_was_not_tried(tmp_path: Path) -> None:
     page = shown(tmp_path, answer([run_with([DRIFT]), run_with([STEPS], ["works-again"])], scope([STEPS, DRIFT])))
-    assert page.one("h1").text == "raft violated no claim under clock faults"
-    assert "3 of 4 experiments tried" in page.one("p", class_="lead").text
-    assert "held under clock (steps)" in page.one("ul", class_="gaps").text
+    assert "3 of 4 experiments tried" in page.one("section", id="summary").text
+    assert "held under clock (steps)" in page.one("section", id="tried").text
     assert "Tried does not mean safe" in page.text
-    assert not [element for element in page if {"glyph-pass", "banner-pass", "good"} & {*element.classes}]
+
+
+@pytest.mark.browser
+def test_a_pass_has_no_tick(browser: Chromium, tmp_path: Path) -> None:
+    browser.open(written(tmp_path, answer([run_with([STEPS])], scope([STEPS]))))
+    assert not browser.evaluate("document.querySelector('.banner-pass .glyph').checkVisibility()")
 
 
 def with_finding() -> dict[str, Any]:
     found = answer([run_with([STEPS], verdict=FAIL)], scope([STEPS, DRIFT]))
-    steps = [
-        {"time_ns": 10**9, "sentence": "n1 writes `log`.", "is_trouble": is_trouble} for is_trouble in (False, True)
-    ]
-    finding = {"headline": "The value 7 was lost.", "conclusion": "No fault is needed.", "story": steps, "waits": []}
-    found["failures"][0]["finding"] = finding | {"loss": "1 write was lost", "extent": "", "tested": "", "anomaly": ""}
+    found["failures"][0]["finding"] = FINDING
     return found
 
 
@@ -98,22 +100,13 @@ def test_the_headline_is_the_finding_of_a_current_failure_and_is_not_repeated(tm
     page = shown(tmp_path, found)
     assert page.one("h1").text == "The value 7 was lost."
     assert page.text.count("The value 7 was lost.") == page.text.count("Fixed since.") == 1
-    assert page.all("section")[1].attributes["id"] == "failures"
-
-
-def test_rows_and_columns_without_a_result_are_only_named() -> None:
-    kill = [Cell("kill"), NOT_MEASURED, Cell("0"), NOT_MEASURED]
-    power = [Cell("power"), NOT_MEASURED, Cell("3"), Cell("1 s")]
-    table = measured(("fault", "failovers", "lost", "outage"), [kill, [Cell("pause"), *[NOT_TESTED] * 3], power])
-    assert table.headings == ["fault", "lost", "outage"]
-    assert [[cell.text for cell in row] for row in table.rows] == [["kill", "0", "not measured"], ["power", "3", "1 s"]]
-    assert table.omitted == {"not tested": ["pause"], "not measured": ["failovers"]}
+    assert "known" not in page.all("article")[0].classes
 
 
 @pytest.mark.browser
 @on_each_screen
 def test_the_story_is_on_the_first_screen(browser: Chromium, tmp_path: Path, width: int, dark: bool) -> None:
-    check_first_screen(browser, written(tmp_path, with_finding()), ".found-steps", width=width, dark=dark)
+    check_first_screen(browser, written(tmp_path, with_finding()), ".row-trouble", width=width, dark=dark)
 
 
 def test_links_lead_only_to_reports_that_exist_in_the_runs_folder(tmp_path: Path) -> None:
@@ -162,10 +155,13 @@ def test_the_text_of_users_stays_text(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("services", "seed"), [(1, 0), (2, 1), (5, 2), (12, 3), (40, 4)])
 def test_cards_do_not_overlap_and_no_arrow_crosses_a_card(services: int, seed: int) -> None:
     found = random_system(services, seed)
-    [target] = context(found, found["profiles"])["targets"]
-    cards = target.diagram.cards
-    assert sum(part.sum.total for part in target.system.parts) == found["experiments"]["raft"]["total"]
-    assert all(card.x + WIDTH < target.diagram.width and card.y + card.height < target.diagram.height for card in cards)
+    system = System(
+        "target", Profile.from_json(found["profiles"]["raft"]), entries(found["experiments"]["raft"]["each"])
+    )
+    picture = diagram(system)
+    cards = picture.cards
+    assert sum(part.sum.total for part in system.parts) == found["experiments"]["raft"]["total"]
+    assert all(card.x + WIDTH < picture.width and card.y + card.height < picture.height for card in cards)
     for upper, lower in combinations(cards, 2):
         assert upper.x + WIDTH < lower.x or upper.y + upper.height < lower.y
     paths = "".join(row.path for card in cards for row in card.rows)

@@ -22,7 +22,7 @@ __all__ = ["browser"]
 
 LINKS = """[...document.querySelectorAll("main a[href]")].map((link) => {
     const text = (element) => (element?.textContent ?? "").replace(/\\s+/g, " ").trim();
-    const quote = link.closest("tr.case-fail")?.querySelector("p.strong") ?? document.querySelector("h1");
+    const quote = link.closest("tr")?.querySelector(".tone-log") ?? document.querySelector("h1");
     const address = new URL(link.getAttribute("href"), location).href;
     return [address, text(link), link.closest("td")?.dataset.label ?? "", text(quote)];
 })"""
@@ -172,10 +172,10 @@ def test_a_gate(browser: Chromium, tmp_path: Path, request: pytest.FixtureReques
     with Server(tmp_path / "runs") as server:
         for page in (tmp_path / "runs" / "gate-claims.html", f"http://{server.host}/gates/claims"):
             quoted = [one for one in follow_all(browser, page) if one.link.text == "The violation"]
-            assert [one.found for one in quoted] == [one.link.quote for one in quoted]
+            assert all(one.found and one.found in one.link.quote for one in quoted)
             assert len(quoted) == 2 and any("/smallest" in one.run for one in quoted) == is_reduced
         page = server.get("/gates/claims").page
-    counted = sum(int(row.text) for row in page.all("dd", class_="case-runs"))
+    counted = sum(int(row.text) for row in page.all("td", **{"data-label": "Runs"}))
     lead = page.one("p", class_="lead").text
     assert counted == answer["runs"] or ("shared" if counted > answer["runs"] else f"count {counted}.") in lead
 

@@ -48,7 +48,7 @@ def test_links_lead_only_to_reports_that_exist_in_the_runs_folder(tmp_path: Path
         (tmp_path / folder / "report.html").touch()
     paths = ("/moved/raft/a #1", "runs/raft/gone", "../outside", "raft/\0", "")
     page = parse(gate_page(answer(*(case(example_run=path) for path in paths)), tmp_path / "runs"))
-    assert [link.attributes["href"] for link in page.one("table").all("a")] == ["./raft/a%20%231/report.html#claims"]
+    assert [link.attributes["href"] for link in page.one("main").all("a")] == ["./raft/a%20%231/report.html#claims"]
     assert page.text.count("No saved run") == len(paths) - 1
 
 
@@ -56,7 +56,9 @@ def test_the_results_of_earlier_releases_get_a_row_for_each_case(tmp_path: Path)
     gates = [json.loads(file.read_text()) for file in STORED.rglob("gates/*.json")]
     assert gates
     for gate in gates:
-        assert len(parse(gate_page(gate, tmp_path)).one("tbody").all("tr")) == len(gate["cases"])
+        assert len(parse(gate_page(gate, tmp_path)).one("section", id="claims").one("tbody").all("tr")) == len(
+            gate["cases"]
+        )
 
 
 def test_the_text_of_users_stays_text(tmp_path: Path) -> None:
@@ -75,4 +77,4 @@ def test_the_violated_claim_is_on_the_first_screen(browser: Chromium, tmp_path: 
     gate: Any = answer(*[case(known=[KNOWN])] * 8, case("inconclusive"), case("fail", name="n" * 100))
     page = tmp_path / "runs" / "gate-claims.html"
     page.write_text(gate_page(gate, page.parent))
-    check_first_screen(browser, page, ".case-fail a", width=width, dark=dark)
+    check_first_screen(browser, page, "#claims a", width=width, dark=dark)

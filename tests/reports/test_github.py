@@ -28,10 +28,6 @@ def test_an_annotation_names_its_file_from_the_root_of_the_repository(tmp_path, 
     assert capsys.readouterr().err.startswith(f"::error file={file},line=12,")
 
 
-def test_the_summary_names_the_faults_of_the_tests() -> None:
-    assert "| by the tests: kill |" in markdown(answer(case(nemeses=[], test_faults=["kill"])))
-
-
 def test_the_worst_come_first_and_one_line_counts_the_rest() -> None:
     lines = commands(answer(*[case("inconclusive")] * 20, case("fail")))
     assert len(lines) == ANNOTATIONS_MAX + 1
@@ -63,7 +59,7 @@ def test_the_job_gets_its_summary_and_outputs(tmp_path: Path, capsys: pytest.Cap
     summary, outputs = tmp_path / "summary", tmp_path / "outputs"
     summary.write_text("before\n")
     tell(answer(case("fail")), {"GITHUB_STEP_SUMMARY": str(summary), "GITHUB_OUTPUT": str(outputs)})
-    assert summary.read_text().startswith("before\n## ❌ splitbrain: fail")
+    assert summary.read_text().startswith("before\n## ❌ fail: ")
     assert outputs.read_text() == "verdict=fail\nexit-code=1\n"
     told = capsys.readouterr()
     assert told.out == ""

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -14,35 +13,31 @@ from splitbrain.harness.campaign.coverage import coverage_rows
 from splitbrain.harness.campaign.recording import _shortened
 from splitbrain.harness.campaign.results import LAST_FAILURE, document
 from splitbrain.harness.campaign.runner import Settings
-from splitbrain.harness.campaign.summary import (
-    Continuation,
-    larger_limit,
-    show_brief,
-    show_summary,
-    step_after_no_violation,
-)
-from splitbrain.harness.campaign.tables import show_answer
+from splitbrain.harness.campaign.summary import Invocation, larger_limit, step_after_no_violation
 from splitbrain.harness.plans.inputs import sha256
 from splitbrain.harness.search import recorded_run
 from splitbrain.harness.search.experiments import Disturbance, Place, Scope
 from splitbrain.harness.search.record import Call, Essential, NamedFault, Record
 from splitbrain.harness.search.recorded_run import Run
-from splitbrain.reports.campaign.page import context
+from splitbrain.reports.campaign.page import illustrated
+from splitbrain.reports.outline import page
 from tests.harness.campaign.accounts import CLAIMS, STEPS, answer, kill, run_with, scope
 from tests.harness.campaign.runs import FAIL, UNSURE, ran
 from tests.harness.campaign.situations.test_situation_table import CALL, measured
 from tests.harness.documents.test_campaign_documents import record_of
+from tests.harness.terminal.snapshots import as_test, campaign_screen
 from tests.support.observations import Script
 
-Capture = pytest.CaptureFixture[str]
+
+def printed(found: dict[str, Any]) -> str:
+    return campaign_screen(as_test(found))
 
 
-def printed(found: dict[str, Any], capsys: Capture) -> str:
-    show_brief(found, Path("runs"), "raft")
-    return capsys.readouterr().out
+def all_views(found: dict[str, Any]) -> list[str]:
+    return [printed(found), campaign_screen(found), campaign_screen(found, verbose=True), page(illustrated(found))]
 
 
-def test_a_pass_names_the_excused_exits_and_the_refused_features(capsys: Capture) -> None:
+def test_a_pass_names_the_excused_exits_and_the_refused_features() -> None:
     script = Script()
     for at_s in (1, 2):
         script.exit(at_s, expected=True, cause=f"TypeError: socket {at_s} is null")
@@ -54,23 +49,21 @@ def test_a_pass_names_the_excused_exits_and_the_refused_features(capsys: Capture
         "n1 exited 4 times in 2 runs, which its restart policy allows: TypeError: socket 1 is null",
         "the simulator lacks io_uring_setup, which the program requested, so it may act differently on Linux",
     ]
-    show_summary(found, Path("runs"))
-    for output in capsys.readouterr().out, printed(found, capsys):
-        assert "✓ pass" in output and all(sentence in output for sentence in sentences)
-    assert [caveat.text for caveat in context(found, {})["caveats"]] == sentences
+    assert found["verdict"] == "pass"
+    assert all(sentence in view for view in all_views(found) for sentence in sentences)
 
 
-def test_a_claim_that_covers_no_fault_does_not_seem_to_have_met_one(capsys: Capture) -> None:
+def test_a_claim_that_covers_no_fault_does_not_seem_to_have_met_one() -> None:
     calm, claims = Disturbance("", "usual load", Place()), (*CLAIMS, "linearizable")
     planned = (*scope([STEPS]).planned, *scope([calm], claims=claims).planned)
     found = answer([run_with([STEPS]), run_with([calm], claims, applied=())], Scope(target="raft", planned=planned))
-    assert "passed   held, linearizable without faults, recovery after faults\n" in printed(found, capsys)
+    assert "passed   held, linearizable without faults, recovery after faults\n" in printed(found)
 
 
 @pytest.mark.parametrize(("applied", "words"), [(("kill",), "under kills, in"), ((), "under kills, disk errors, in")])
-def test_a_fault_without_an_effect_is_named_only_if_no_other_had_one(applied, words: str, capsys: Capture) -> None:
+def test_a_fault_without_an_effect_is_named_only_if_no_other_had_one(applied, words: str) -> None:
     run = run_with([kill("db")], verdict=FAIL, nemeses=("kill", "disk"), applied=applied)
-    assert words in printed(answer([run], scope([kill("db")])), capsys)
+    assert words in printed(answer([run], scope([kill("db")])))
 
 
 def called(**fields: Any) -> Call:
@@ -83,10 +76,10 @@ def latest(*runs: Run, calls: Sequence[Call] = (called(),)) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("runs", [(), (run_with([STEPS], call=1),)], ids=["no run", "a pass"])
-def test_no_budget_makes_up_for_a_deleted_failure(runs: tuple[Run, ...], capsys: Capture) -> None:
+def test_no_budget_makes_up_for_a_deleted_failure(runs: tuple[Run, ...]) -> None:
     failed = run_with([STEPS], verdict=FAIL)
     calls = called(), called(repeats=(failed.folder,), unrepeatable=(failed.folder,))
-    output = printed(latest(failed, *runs, calls=calls), capsys)
+    output = printed(latest(failed, *runs, calls=calls))
     assert output.startswith("? inconclusive") and "the run was deleted" in output
     assert "give a new --name" in output and "budget" not in output
 
@@ -96,30 +89,30 @@ def test_no_budget_makes_up_for_a_deleted_failure(runs: tuple[Run, ...], capsys:
     [({}, False), ({"changes": {"raft": "it has changed"}}, True)],
     ids=["same build", "other build"],
 )
-def test_a_repetition_forgets_no_outage_and_no_exit(later: dict[str, Any], is_passed: bool, capsys: Capture) -> None:
+def test_a_repetition_forgets_no_outage_and_no_exit(later: dict[str, Any], is_passed: bool) -> None:
     exits = (recorded_run.Exits("n1", "TypeError", 1),)
     outage = run_with([STEPS], verdict=UNSURE, is_outage=True, doubt="n1 keeps exiting", exits=exits, folder="raft/1")
-    output = printed(latest(outage, run_with([STEPS], seed=2, call=1), calls=[called(), called(**later)]), capsys)
+    output = printed(latest(outage, run_with([STEPS], seed=2, call=1), calls=[called(), called(**later)]))
     assert output.startswith("✓ pass") is is_passed
     for text in "n1 keeps exiting", "n1 exited once", "next     read runs/raft/1/report.html":
         assert (text in output) is not is_passed
 
 
-def test_an_interrupt_before_the_search_does_not_deny_the_first_runs(capsys: Capture) -> None:
+def test_an_interrupt_before_the_search_does_not_deny_the_first_runs() -> None:
     record = Record((called(stopped=UNSURE),), (run_with([STEPS], is_measuring=True),))
-    assert "nothing yet" not in printed(document("raft", record, 0, 1.0), capsys)
+    assert "nothing yet" not in printed(document("raft", record, 0, 1.0))
 
 
-def test_no_budget_injects_an_impossible_fault(capsys: Capture) -> None:
+def test_no_budget_injects_an_impossible_fault() -> None:
     call = called(faults=(NamedFault("raft", "disk", "it has no files"),))
-    output = printed(latest(run_with([STEPS]), calls=[call]), capsys)
+    output = printed(latest(run_with([STEPS]), calls=[call]))
     assert "next     remove the fault" in output and "budget" not in output
 
 
-def test_the_advice_of_an_inconclusive_run_is_whole_and_names_no_budget(capsys: Capture) -> None:
+def test_the_advice_of_an_inconclusive_run_is_whole_and_names_no_budget() -> None:
     advice = "To change that, check that the system starts"
     run = ran(1, UNSURE, is_measuring=True, doubt=_shortened(f"{'no write succeeded; ' * 100}{advice}"))
-    output = printed(latest(run), capsys)
+    output = printed(latest(run))
     assert advice in output and "budget" not in output
 
 
@@ -127,13 +120,11 @@ def test_the_advice_of_an_inconclusive_run_is_whole_and_names_no_budget(capsys: 
     ("obstacle", "advice"),
     [("", "repeat the command, which begins with what is missing"), ("no request", "--keep all")],
 )
-def test_a_missing_essential_is_named_and_a_budget_is_advised_only_if_it_can_help(
-    obstacle: str, advice: str, capsys: Capture
-) -> None:
+def test_a_missing_essential_is_named_and_a_budget_is_advised_only_if_it_can_help(obstacle: str, advice: str) -> None:
     essentials = [
         Essential("fault", "a kill", "kill", role, obstacle=obstacle * (role == "db")) for role in ("api", "db")
     ]
-    output = printed(latest(run_with([kill("api")]), calls=[called(essentials=essentials)]), capsys)
+    output = printed(latest(run_with([kill("api")]), calls=[called(essentials=essentials)]))
     assert (
         output.startswith("? inconclusive")
         and "missing  a kill of db\n" in output
@@ -152,11 +143,11 @@ def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> N
 
 
 def test_a_repetition_is_not_said_to_go_on_if_it_redoes_the_essentials() -> None:
-    advice = step_after_no_violation(latest(run_with([STEPS])), Path("runs"), Continuation(redoes_essentials=True))
+    advice = step_after_no_violation(latest(run_with([STEPS])), Invocation(redoes_essentials=True))
     assert advice.startswith("--budget 10m leaves time") and "goes on" not in advice
 
 
-def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(capsys: Capture) -> None:
+def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay() -> None:
     earlier = run_with([kill("db")]), run_with([STEPS], verdict=FAIL), measured()
     again = called(tours=CALL.tours, claims=(("raft", "register", "held"),))
     same, changed = (
@@ -165,7 +156,7 @@ def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(caps
     assert same["experiments"]["raft"]["tried"] == 4 and not same["unchecked"]
     assert changed["experiments"]["raft"]["tried"] == 0 and changed["unchecked"] and not changed["claims"]
     assert not any(row["runs"] for row in changed["situations"]) and len(changed["failures"]) == 1
-    output = printed(changed | {"failures": []}, capsys)
+    output = printed(changed | {"failures": []})
     assert "changed  it has changed, so" in output and "earlier commands" not in output
 
 
@@ -175,15 +166,12 @@ def after_a_failure_under_kills(*between: Run, **fields: Any) -> dict[str, Any]:
     return latest(failed, *between, run_with([STEPS], call=1), calls=[called(), called(**fields)])
 
 
-def test_every_output_of_a_pass_names_an_open_failure_of_its_build(capsys: Capture) -> None:
+def test_every_output_of_a_pass_names_an_open_failure_of_its_build() -> None:
     found = after_a_failure_under_kills()
     [failure] = found["failures"]
     assert (found["verdict"], failure["state"], failure["open_under"]) == ("pass", "open", ["kill"])
-    for show in partial(show_brief, target="raft"), show_summary, show_answer:
-        show(found, Path("runs"))
-        output = capsys.readouterr().out
-        assert "1 earlier failure is still open" in output and "this build has violated held under kills" in output
-    assert "this build has violated held under kills" in context(found, {})["headline"]
+    for view in all_views(found):
+        assert "1 earlier failure is still open" in view and "this build has violated held under kills" in view
 
 
 def test_the_faults_of_an_open_failure_are_neither_tried_nor_untried() -> None:
@@ -191,9 +179,9 @@ def test_the_faults_of_an_open_failure_are_neither_tried_nor_untried() -> None:
     assert rows["tried"] == "wrong clocks" and "kills" not in " ".join(rows.values())
 
 
-def test_a_failure_of_an_earlier_build_is_named_until_its_plan_has_passed(capsys: Capture) -> None:
+def test_a_failure_of_an_earlier_build_is_named_until_its_plan_has_passed() -> None:
     found = after_a_failure_under_kills(changes={"raft": "it has changed"})
-    output = printed(found, capsys)
+    output = printed(found)
     assert found["failures"][0]["state"] == "of-earlier-build"
     assert "earlier  held was violated before" in output and "open" not in output
 
@@ -204,9 +192,9 @@ def test_a_failure_whose_plan_has_passed_is_not_open() -> None:
     assert found["failures"][0]["state"] == "passed-since" and "kills" in dict(coverage_rows(found))["tried"]
 
 
-def test_the_headline_counts_all_runs_that_its_rows_cover(capsys: Capture) -> None:
+def test_the_headline_counts_all_runs_that_its_rows_cover() -> None:
     runs = run_with([kill("db")]), run_with([kill("db")]), run_with([STEPS], call=1)
-    assert "in 1 run (1 s), after 2 of earlier commands" in printed(latest(*runs, calls=[called(), called()]), capsys)
+    assert "in 1 run (1 s), after 2 of earlier commands" in printed(latest(*runs, calls=[called(), called()]))
 
 
 def test_a_change_of_a_file_or_of_the_settings_is_noticed_once(tmp_path: Path) -> None:

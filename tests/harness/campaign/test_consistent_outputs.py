@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import replace
-from html import escape
 from pathlib import Path
 from random import Random
 
@@ -11,7 +10,6 @@ import pytest
 from splitbrain.harness.campaign.coverage import family_in_words
 from splitbrain.harness.campaign.recording import record_of_build
 from splitbrain.harness.campaign.results import document
-from splitbrain.harness.campaign.summary import show_brief
 from splitbrain.harness.search.experiments import Disturbance, Place
 from splitbrain.harness.search.record import Call, Essential, NamedFault, Record
 from splitbrain.harness.search.recorded_run import Exits, Run
@@ -21,6 +19,8 @@ from splitbrain.reports.campaign.page import write_campaign
 from tests.harness.campaign.accounts import run_with, scope
 from tests.harness.campaign.runs import FAIL, PASS, UNSURE
 from tests.harness.campaign.situations.test_situation_table import CALL, measured
+from tests.harness.terminal.snapshots import as_test, campaign_screen
+from tests.reports.markup import parse
 from tests.support.tiers import examples
 
 CLAIMS = ("held", "ordered", "unique")
@@ -93,21 +93,16 @@ def claims_in(text: str) -> set[str]:
     return {claim for claim in CLAIMS if re.search(rf"\b{claim}\b", text)}
 
 
-def section(page: str, heading: str) -> str:
-    return page.partition(f"<h2>{heading}</h2>")[2].partition("</section>")[0]
-
-
 @pytest.mark.system
-def test_the_summary_the_table_and_the_page_agree(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_summary_the_table_and_the_page_agree(tmp_path: Path) -> None:
     for seed in range(examples(60, 1000)):
-        check_outputs(seed, tmp_path, capsys)
+        check_outputs(seed, tmp_path)
 
 
-def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def check_outputs(seed: int, tmp_path: Path) -> None:
     record = generated_record(Random(seed))
     found = document("raft", record, len(record.calls) - 1, 1.0)
-    show_brief(found, tmp_path, "raft")
-    screen = capsys.readouterr().out
+    screen = campaign_screen(as_test(found))
     page = write_campaign(tmp_path / "page.html", found, tmp_path).read_text()
     rows = dict.fromkeys(("passed", "tried", "untried", "missing", "because", "open"), "") | rows_of(screen)
     held, tried, missing = claims_in(rows["passed"]), faults_in(rows["tried"]), faults_in(rows["missing"])
@@ -136,14 +131,14 @@ def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str])
     assert in_table <= {family for run in runs for family in run.applied}
     assert all(claim["runs"] <= sum(claim["claim"] in run.claims for run in runs) for claim in found["claims"])
 
-    for label in ("passed", "tried"):
-        # The page joins the lines of a label with semicolons.
-        assert escape(rows[label].strip()).replace("; ", " ") in page.replace("; ", " "), label
+    summary = [row.text.strip() for row in parse(page).one("section", id="summary").all("div", class_="row")]
+    for label in ("passed", "tried", "untried", "missing"):
+        assert " ".join(rows[label].split()) in " ".join(summary), label
+    obstacles = " ".join(row for row in summary if re.search("not injected|not checked|no fault:", row))
     assert tried | failed == set(FAMILIES).difference(*(gap["faults"] for gap in gaps if gap["kind"] == "fault"))
-    uninjected = section(page, "Faults that took effect in no passing run")
-    assert not any(f"<bdi>{family}: " in uninjected for run in runs if run.verdict is PASS for family in run.applied)
+    passed = {family for run in runs if run.verdict is PASS for family in run.applied}
+    assert not any(f"not injected: raft: {family}: " in obstacles for family in passed)
     assert all("did not pass" in fault["why"] for fault in found["uninjected"] if fault["family"] in tried)
     judged = {one["claim"] for one in found["experiments"]["raft"]["each"] if one["family"] and one["passed"]}
-    assert judged.isdisjoint(claims_in(rows["untried"]) | claims_in(section(page, "Claims that no run has checked")))
-    assert not (tried and section(page, "Targets without a fault"))
-    assert ("a pass still needs" in page) <= bool(missing)
+    assert judged.isdisjoint(claims_in(rows["untried"]) | claims_in(obstacles))
+    assert not (tried and "no fault:" in obstacles)

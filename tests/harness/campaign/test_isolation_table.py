@@ -22,7 +22,7 @@ from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import Bounds, menu
-from splitbrain.reports.campaign.isolation import write_isolation
+from splitbrain.reports.campaign.page import write_isolation
 from tests.support.supervised import needs_supervisor
 
 RUN = Run(1, "db", "append", (), (), 1, Verdict.PASS, {}, {}, (), "", "", "", 0, 0.0, 0.0)
@@ -101,7 +101,7 @@ def test_the_record_keeps_a_reading_and_ignores_a_damaged_one() -> None:
 def test_the_write_up_keeps_text_from_the_record_as_text(tmp_path: Path) -> None:
     hostile = replace(ran(1, transactions=9, anomalies={"a|[b](c)<i>": 1}), folder="../..")
     written = write_isolation(tmp_path / "isolation.md", rows(hostile), tmp_path).read_text()
-    assert r"| a\|\[b\](c)\<i\> |" in written
+    assert r"| a\|\[b\](c)\<i\> " in written
     assert "../" not in written
 
 

@@ -1,57 +1,62 @@
 """What a campaign says that it has tried, and has not."""
 
 import json
-from pathlib import Path
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
-from splitbrain.harness.campaign.tables import show_answer
+from splitbrain.harness.campaign.coverage import advice, describe_gap
+from splitbrain.harness.campaign.summary import listed_failures
+from splitbrain.harness.search.candidates import Outcome
 from splitbrain.harness.search.experiments import Attempt, FaultCount, Place, PlaceKind
 from splitbrain.harness.search.recorded_run import Failure
 from tests.harness.campaign.accounts import DRIFT, STEPS, answer, kill, lost, random_system, run_with, scope
 from tests.harness.campaign.runs import FAIL, PASS, UNSURE, ran
+from tests.harness.terminal.snapshots import campaign_screen
 
 
-def printed(found: dict[str, Any], capsys: pytest.CaptureFixture[str]) -> str:
-    show_answer(found | {"profiles": {}}, Path("runs"))
-    return capsys.readouterr().out
+def account_of(found: dict[str, Any]) -> dict[str, Any]:
+    return found["experiments"]["raft"]
 
 
-def test_a_fault_that_took_effect_in_every_run_does_not_look_complete(capsys: pytest.CaptureFixture[str]) -> None:
-    runs = [run_with([DRIFT]), *(run_with([STEPS], ["works-again"], seed=seed) for seed in range(10))]
-    text = printed(answer(runs, scope([STEPS, DRIFT])), capsys)
-    assert "clock 11/11 (1 untried)" in text
-    assert "not tried    held under clock (steps)\n" in text
-    assert text.endswith("; 1 of 4 experiments not tried\n")
-
-
-def test_untried_faults_are_listed_apart_from_impossible_ones(capsys: pytest.CaptureFixture[str]) -> None:
+def test_untried_faults_are_listed_apart_from_impossible_ones() -> None:
     found = answer([run_with([STEPS])], scope([STEPS, kill("db")]))
     assert [(fault["family"], fault["is_possible"]) for fault in found["untried"]] == [("kill", True)]
-    text = printed(found, capsys)
-    assert "not tried    kill, with any claim\n             2 not reached yet: run the command again" in text
-    assert "impossible   raft: membership: its members are fixed\n" in text
+    assert [fault["family"] for fault in account_of(found)["impossible"]] == ["membership"]
 
 
-def test_the_advice_depends_on_why_an_experiment_is_untried(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_fault_that_the_table_has_measured_is_not_called_untried() -> None:
+    searched = run_with([STEPS])
+    measuring = replace(searched, attempt=None, is_measuring=True, applied=("kill",), situation="all-killed")
+    found = answer([searched, measuring], scope([STEPS, kill("db")]))
+    assert account_of(found)["gaps"][0]["measured"] == ["kill"]
+    assert "tried only for the table: kills" in campaign_screen(found)
+
+
+def test_the_account_says_why_an_experiment_is_untried() -> None:
     in_vain = ran(attempt=Attempt(claims=("held",), faults=(FaultCount.of(DRIFT, is_aimed=True),)))
-
     unjudged = ran(2, UNSURE, attempt=run_with([STEPS], ["held"]).attempt)
-    text = printed(answer([in_vain, unjudged], scope([STEPS, DRIFT], claims=["held"])), capsys)
-    assert "1 attempted, but the fault did not take effect" in text
-    assert "1 attempted, but the claim was not judged" in text
-    assert "not reached" not in text
+    found = answer([in_vain, unjudged], scope([STEPS, DRIFT], claims=["held"]))
+    assert account_of(found)["why_untried"] == {Outcome.NO_EFFECT: 1, Outcome.UNJUDGED: 1}
+    assert len(advice(account_of(found))) == 2
 
 
-def test_many_untried_variants_are_counted_by_their_faults(capsys: pytest.CaptureFixture[str]) -> None:
+def test_many_untried_variants_are_counted_by_their_faults() -> None:
     variants = [fault._replace(variant=str(number)) for fault in (STEPS, kill("db")) for number in range(5)]
-    text = printed(answer([run_with([STEPS, kill("db")])], scope(variants)), capsys)
-    assert "not tried    10 variants of clock, kill, with any claim\n" in text
+    [gap] = account_of(answer([run_with([STEPS, kill("db")])], scope(variants)))["gaps"]
+    assert describe_gap(gap, 4) == "10 variants of clock, kill, with any claim"
 
 
-def test_a_complete_account_has_no_gap(capsys: pytest.CaptureFixture[str]) -> None:
-    assert "not tried" not in printed(answer([run_with([STEPS])], scope([STEPS])), capsys)
+def test_a_complete_account_has_no_gap() -> None:
+    assert account_of(answer([run_with([STEPS])], scope([STEPS])))["gaps"] == []
+
+
+def test_crashes_do_not_crowd_out_a_loss_of_data() -> None:
+    found = answer([ran(1, FAIL)])
+    [failure] = found["failures"]
+    found["failures"] = [*[failure | {"anomaly": "failed-restart"}] * 400, failure | {"anomaly": "lost"}]
+    assert listed_failures(found)[0]["anomaly"] == "lost"
 
 
 def test_a_dependency_is_not_untouched_if_one_of_its_requests_was_disturbed() -> None:
@@ -85,8 +90,8 @@ def test_a_failed_experiment_names_its_own_failure() -> None:
     assert [experiment["failures"] for experiment in failed] == [[shown["fingerprint"]] for shown in found["failures"]]
 
 
-def test_the_lines_stay_few_for_a_large_system(capsys: pytest.CaptureFixture[str]) -> None:
-    assert printed(random_system(40, seed=1), capsys).count("\n") < 30
+def test_the_summary_of_a_large_system_fits_a_screen() -> None:
+    assert campaign_screen(random_system(40, seed=1)).count("\n") <= 24
 
 
 def test_a_failure_under_a_fault_that_is_not_installed_is_shown() -> None:
@@ -94,7 +99,7 @@ def test_a_failure_under_a_fault_that_is_not_installed_is_shown() -> None:
     assert failure["needs"] == ["of-a-plugin"]
 
 
-def test_runs_without_an_account_are_not_counted(capsys: pytest.CaptureFixture[str]) -> None:
+def test_runs_without_an_account_are_not_counted() -> None:
     assert answer([ran()])["experiments"] == {}
-    text = printed(answer([ran(nemeses=("clock",), applied=("clock",))], scope([STEPS])), capsys)
-    assert "0 of 2 tried; runs of an earlier version that are not counted: 1" in text
+    account = account_of(answer([ran(nemeses=("clock",), applied=("clock",))], scope([STEPS])))
+    assert (account["tried"], account["total"], account["unaccounted_runs"]) == (0, 2, 1)

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.reports.addresses import violation_id
+from splitbrain.harness.explaining.cause import violation_id
 from tests.harness.cli.conftest import wait_until
 
 SHORT = ("--workload", "set", "--nemesis", "packet", "--time", "2s", "--jobs", "1")
@@ -33,7 +33,7 @@ def test_a_clean_store_passes_leaves_a_line_a_run_and_goes_on(splitbrain: Any, f
     lines = [json.loads(line) for line in (folder / RECORD).read_text().splitlines()]
     assert sorted(runs_in(folder / RECORD)) == [1, 2, 3, 4, 5]
     assert sum("measured" in line.get("profile", ()) for line in lines) == 1, "the target is measured once"
-    assert "raft, as measured:" in done.stdout and found["profiles"]["raft"]["lines"]
+    assert found["profiles"]["raft"]["lines"][0] in done.stdout
 
 
 @pytest.mark.long
@@ -58,8 +58,8 @@ def results(record: Path) -> dict[int, dict[str, Any]]:
 def test_a_planted_bug_is_told_once_kept_and_repeated(splitbrain: Any, folder: Path) -> None:
     done = splitbrain(*FORGETFUL, "--seeds", "3")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert done.stdout.count("crdt: crdt-cart-keeps: came-back, with workload cart: new, ") == 1
-    assert "next:     splitbrain findings crdt+forgets-removals" in done.stdout
+    assert done.stdout.count("crdt-cart-keeps: ") == 1
+    assert "splitbrain findings crdt+forgets-removals" in done.stdout
     assert "confidence" not in done.stdout
     found = splitbrain.json(*FORGETFUL, "--seeds", "2", "--from-seed", "100")
     [failure] = found["failures"]

@@ -66,7 +66,7 @@ def test_a_change_that_breaks_a_system_is_found_by_the_repeated_command(splitbra
     assert splitbrain(*store, "--bug", "timestamps-by-clock", "--budget", "1h").returncode == 1
     assert recorded(splitbrain, "store", 1)[0]["schedule"] == "contention"
     page = (splitbrain.folder / "runs/campaigns/store/campaign.html").read_text()
-    assert "Only the runs from invocation 2 on count" in page
+    assert "so the earlier runs no longer count" in page
 
 
 @pytest.mark.system

@@ -43,7 +43,7 @@ def test_claims_that_hold_are_a_zero(splitbrain: Any, folder: Path) -> None:
 def test_the_page_links_each_claim_to_a_report_in_the_uploaded_folder(splitbrain: Any, folder: Path) -> None:
     passing = "  - {id: passing, target: quorum, expect: linearizable}\n"
     done = splitbrain("gate", claims(folder, passing, BROKEN, NEVER), "--jobs", "2")
-    assert "page: runs/gate-claims.html" in done.stdout.splitlines()
+    assert done.stdout.endswith(" runs/gate-claims.html\n")
     uploaded = (folder / "runs").rename(folder / "artifact")
     rows = parse((uploaded / "gate-claims.html").read_text()).one("tbody").all("tr")
     reports = {row.one("th").text: uploaded / str(row.one("a").attributes["href"]).partition("#")[0] for row in rows}

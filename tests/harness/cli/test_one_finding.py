@@ -11,22 +11,19 @@ from xml.etree import ElementTree
 import pytest
 
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.campaign.summary import show_brief
-from splitbrain.harness.campaign.tables import show_answer as show_campaign
 from splitbrain.harness.cli.campaign import with_page
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Reduced, update
-from splitbrain.harness.gate.terminal import show_answer as show_gate
+from splitbrain.harness.gate.outline import outline
 from splitbrain.harness.pytest_plugin.claim_tests import proof
 from splitbrain.reports.finding import write_finding
 from tests.harness.cli.conftest import Splitbrain
+from tests.harness.terminal.snapshots import campaign_screen, printed
 from tests.reports.markup import Element, parse
 from tests.reports.serve.folders import Server
 from tests.support.tiers import examples
 
 pytestmark = pytest.mark.system
-
-Capture = pytest.CaptureFixture[str]
 
 FAILING = (
     ({"name": "quorum", "bug": "flushes-later"}, "read-write", "power", "linearizable"),
@@ -127,15 +124,14 @@ def of_markdown(text: str) -> View:
 
 
 def of_campaign_page(page: Element) -> View:
-    card = page.one("article", id="failure-1")
-    steps = [
-        (step.one("span", class_="found-time").text[:-2], "went-wrong" in step.classes, plain(step.one("bdi").text))
-        for step in card.one("ol").all("li")
-    ]
-    remarks = {label.text: text.text for label, text in zip(card.all("dt"), card.all("dd"), strict=True)}
-    texts = plain(page.one("h1").text), plain(card.one("p", class_="found-cause").text)
-    claim, time = card.one("h2").text.split()[-1], card.one("header").one("span").text.split()[1]
-    return View(*texts, steps, remarks.get("Replays", ""), remarks.get("Loss", ""), claim, time, "")
+    def line(row: Element) -> str:
+        label = "".join(span.text for span in row.all("span", class_="row-label"))
+        text = row.text.removeprefix(label).strip()
+        if "row-step" in row.classes:
+            return f"{label}    {text}"
+        return f"{label.replace(' ✗', '  ✗')} {text}"
+
+    return of_lines([page.one("h1").text, *map(line, page.one("article", id="failure-1").all("div", class_="row"))])
 
 
 def after(marker: str, text: str) -> list[str]:
@@ -201,7 +197,7 @@ def test_a_failure_that_recurs_without_a_fault_says_so_in_every_view(splitbrain:
 
 
 @pytest.mark.parametrize("seed", range(examples(2, 12)))
-def test_all_views_of_a_gate_show_the_finding_of_its_run(splitbrain: Splitbrain, capsys: Capture, seed: int) -> None:
+def test_all_views_of_a_gate_show_the_finding_of_its_run(splitbrain: Splitbrain, seed: int) -> None:
     folder, plan = splitbrain.folder, generated(seed)
     (folder / "plan.yaml").write_text(json.dumps({**plan, "seed": seed}))
     claim = {"id": "kept", "plan": "plan.yaml", "target": plan["target"], "expect": plan["expect"][0]}
@@ -214,9 +210,8 @@ def test_all_views_of_a_gate_show_the_finding_of_its_run(splitbrain: Splitbrain,
     assert case["shown"]["message"] == stored(run)["message"]
 
     expected = of_page(run)
-    show_gate(answer)
-    assert of_lines(after("was violated", capsys.readouterr().out)) == expected
-    assert of_lines(after("```", (folder / "gate.md").read_text(encoding="utf-8"))[1:]) == expected
+    assert of_lines(after("was violated", printed(outline(answer)))) == expected
+    assert of_lines(after("```", (folder / "gate.md").read_text(encoding="utf-8"))) == expected
     assert (
         of_lines(after("is violated", ElementTree.parse(folder / "junit.xml").findtext(".//failure", ""))) == expected
     )
@@ -227,7 +222,7 @@ def test_all_views_of_a_gate_show_the_finding_of_its_run(splitbrain: Splitbrain,
 
 
 @pytest.mark.parametrize("seed", range(examples(1, 4)))
-def test_all_views_of_a_search_show_the_finding_of_its_run(splitbrain: Splitbrain, capsys: Capture, seed: int) -> None:
+def test_all_views_of_a_search_show_the_finding_of_its_run(splitbrain: Splitbrain, seed: int) -> None:
     runs = splitbrain.folder / "runs"
     search = ("quorum", "--bug", "timestamps-by-clock", "--workload", "read-write", "--nemesis", "clock")
     options = ("--from-seed", str(1 + 100 * seed), "--jobs", "1", "--budget", "1h", "--runs", str(runs))
@@ -236,11 +231,8 @@ def test_all_views_of_a_search_show_the_finding_of_its_run(splitbrain: Splitbrai
     assert failure["finding"] == stored(runs / failure["run"])
 
     expected = of_page(runs / failure["run"])
-    show_brief(answer, runs, "quorum", ())
-    assert of_terminal(capsys.readouterr().out) == expected
-    expected = expected._replace(next="")  # a campaign has one next command for all its failures
-    show_campaign(answer, runs)
-    assert of_lines(after("first with seed", capsys.readouterr().out))._replace(next="") == expected
+    assert of_terminal(campaign_screen(answer)) == of_terminal(campaign_screen(answer, verbose=True)) == expected
+    expected = expected._replace(next="")  # the paths of a command are those of the terminal
     assert of_campaign_page(parse(Path(answer["page"]).read_text(encoding="utf-8"))) == expected
     with Server(runs) as server:
         assert of_campaign_page(server.get(f"/campaigns/{answer['name']}").page) == expected

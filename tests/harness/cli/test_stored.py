@@ -104,7 +104,7 @@ def test_a_gate_knows_its_baseline_and_its_record(splitbrain: Any, folder: Path)
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--jobs", "1", "--json")
     assert "lww-linearizable" in done.stdout, done.stderr
     kept = gates.one(Store(folder), "claims")
-    assert len(kept.cases) == 2
+    assert len(kept.document["cases"]) == 2
 
 
 @pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH], ids=lambda path: path.name)
@@ -483,10 +483,9 @@ def test_a_shrunk_plan_runs_with_its_only_fault(splitbrain: Any, folder: Path) -
 
 
 def test_the_record_of_a_test_leads_to_the_run_of_its_failures() -> None:
-    campaigns = Campaigns(Store(EIGHTH / "runs"))
-    failures = campaigns.failures(campaigns.one("adds-again"))
-    assert {each.failure["anomaly"] for each in failures} == {"above-bounds", "divergent"}
-    assert {str(run) for each in failures for run in each.kept} == {"crdt/20270104T154052-1"}
+    failures = Campaigns(Store(EIGHTH / "runs")).one("adds-again").document["failures"]
+    assert {failure["anomaly"] for failure in failures} == {"above-bounds", "divergent"}
+    assert {run for failure in failures for run in failure["runs"]} == {"crdt/20270104T154052-1"}
 
 
 @pytest.mark.system
@@ -506,7 +505,7 @@ def test_a_test_goes_on_from_its_record_and_knows_its_failure(splitbrain: Any, f
 def test_the_record_of_a_gate_keeps_its_finding() -> None:
     gate = gates.one(Store(EIGHTH / "runs"), "claims")
     assert gate.document, gate.problem
-    assert (gate.count("pass"), gate.count("fail")) == (1, 1)
+    assert [case["verdict"] for case in gate.document["cases"]] == ["pass", "fail"]
     assert gate.document["cases"][1]["shown"]["finding"] == stored_finding("multi-leader")
 
 

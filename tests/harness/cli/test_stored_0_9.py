@@ -81,10 +81,9 @@ def test_an_export_is_imported_with_its_record_of_failures(splitbrain: Splitbrai
 
 def test_the_record_of_a_test_lists_its_failures(splitbrain: Splitbrain) -> None:
 
-    campaigns = Campaigns(Store(splitbrain.folder / "runs"))
-    failures = campaigns.failures(campaigns.one("adds-again"))
-    assert {each.failure["anomaly"] for each in failures} == {"above-bounds", "divergent"}
-    assert {str(run) for each in failures for run in each.kept} == {"crdt/20270108T222440-1"}
+    failures = Campaigns(Store(splitbrain.folder / "runs")).one("adds-again").document["failures"]
+    assert {failure["anomaly"] for failure in failures} == {"above-bounds", "divergent"}
+    assert {run for failure in failures for run in failure["runs"]} == {"crdt/20270108T222440-1"}
 
 
 def test_a_gate_tries_the_failure_that_it_remembers(splitbrain: Splitbrain) -> None:

@@ -20,7 +20,7 @@ WIDTHS = (60, 80, 100)
 
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _ERASED = re.compile(r".*(?:\r|\x1b\[2K)")
-_COPIED = re.compile(r"\s*(?:(?:for )?\w+: +)?(?:\S+|\(?`?(?:splitbrain|pytest|cd) .*)")
+_COPIED = re.compile(r"\s*(?:\w+: +|(?:for CI|page|report|replay|next) +)?(?:\S+|\(?`?(?:splitbrain|pytest|cd) .*)")
 """Matches a line with only a path or a command, and perhaps its label."""
 
 _SMALL = "--nodes 3 --nemesis partition --interval 1s --time 3s"

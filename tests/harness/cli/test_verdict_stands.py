@@ -74,7 +74,7 @@ def test_a_gate_whose_outputs_fail(exit_code: Callable[..., int], monkeypatch: p
     claim = "{id: one, target: multi-leader, nodes: 2, time: 300ms, settle: 0s, expect: linearizable, seeds: 1}"
     Path("claims.yaml").write_text(f"claims: [{claim}]")
     break_plugins(monkeypatch, "junit", "sarif", "markdown", "github")
-    monkeypatch.setattr("splitbrain.harness.gate.terminal.show_answer", panic)
+    monkeypatch.setattr("splitbrain.harness.terminal.show.draw", panic)
     outputs = ("--junit", "j.xml", "--sarif", "s.json", "--markdown", "m.md", "--github")
     assert exit_code("gate", "claims.yaml", "--jobs", "1", *outputs) == 1
 

@@ -7,9 +7,11 @@ import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
-from splitbrain.harness.gate import claims_file, document, terminal
+from splitbrain.harness.gate import claims_file, document
 from splitbrain.harness.gate.case import CaseStatus
+from splitbrain.harness.gate.outline import outline
 from splitbrain.harness.history.events import Property
+from splitbrain.harness.terminal.show import draw
 from splitbrain.reports.markdown import markdown
 
 TODAY = date(2026, 1, 1)
@@ -43,6 +45,6 @@ def test_one_hit_in_any_run_suffices(tmp_path: Path, expect: str, hits: list[boo
 
 def test_the_outputs_list_what_was_never_hit(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     found = document.document("claims.yaml", [gate(tmp_path, "linearizable", [False] * 2)], [], TODAY, 1)
-    terminal.show_answer(found)
+    draw(outline(found))
     assert "never hit: sometimes '[b]a retry' at db.go:7" in capsys.readouterr().out
-    assert "```\nsometimes '[b]a retry' at db.go:7\n```" in markdown(found)
+    assert r"never hit: sometimes '\[b\]a retry' at db.go:7" in markdown(found)

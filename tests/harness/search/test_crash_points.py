@@ -11,7 +11,6 @@ import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.campaign.coverage import counted_points, coverage_rows, crash_points
-from splitbrain.harness.campaign.summary import show_summary
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.documents.campaign import CrashPoints
 from splitbrain.harness.gate.plans import Stated
@@ -34,6 +33,7 @@ from tests.harness.campaign.accounts import answer, scope
 from tests.harness.campaign.runs import PASS, UNSURE, ran
 from tests.harness.search.planning import described, first_plans, plans_named
 from tests.harness.search.searching import as_planned, played
+from tests.harness.terminal.snapshots import campaign_screen
 from tests.reports.markup import parse
 from tests.support.supervised import needs_supervisor
 
@@ -325,26 +325,23 @@ def test_a_stated_rate_does_not_multiply_the_data_of_a_gate(tmp_path: Path) -> N
     assert plan.value_size * plan.workload.options["rate"] * plan.time == pytest.approx(200e6, rel=0.05)
 
 
-def test_a_point_is_tried_once_a_claim_was_judged_after_a_hit(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_point_is_tried_once_a_claim_was_judged_after_a_hit(tmp_path: Path) -> None:
     judged = swept(PASS, point("after-sync wal", power=1, kill=0), point("after-grow <b>", power=0))
     found = answer([judged, swept(UNSURE, point("after-remove wal", power=2))], scope([]))
     untried = found["experiments"]["raft"]["crash_points"]["untried"]
     assert [entry["point"] for entry in untried] == ["after-grow <b>", "after-remove wal", "after-sync wal"]
 
-    show_summary(found, tmp_path)
-    assert "; 1 of 4 known crash outcomes tried" in capsys.readouterr().out
+    assert "; 1 of 4 known crash outcomes tried" in campaign_screen(found)
 
     assert "3 of the 4 known outcomes of a crash during a write or a start" in [
         text for _, text in coverage_rows(found)
     ]
 
     page = parse(write_campaign(tmp_path / "campaign.html", found, tmp_path).read_text())
-    assert [item.text for item in page.one("section", id="target-1-points").all("li")] == [
-        "nodes, just after `<b>` grew, before its sync: power",
-        "nodes, just after `wal` was removed: power",
-        "nodes, just after a sync of `wal`: kill",
+    assert [item.text for item in page.one("section", id="tried").one("details").all("p")] == [
+        "nodes, just after <b> grew, before its sync: power",
+        "nodes, just after wal was removed: power",
+        "nodes, just after a sync of wal: kill",
     ]
 
 

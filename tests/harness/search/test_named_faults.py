@@ -1,12 +1,10 @@
 """A campaign does not pass before it has injected the faults of `--nemesis`, and its advice can be followed."""
 
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from splitbrain.harness.campaign.results import document
-from splitbrain.harness.campaign.summary import show_summary
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.search.chooser import named_faults
@@ -14,6 +12,7 @@ from splitbrain.harness.search.record import Call, NamedFault, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import Bounds, menu
 from tests.harness.campaign.runs import FAIL, PASS, UNSURE, ran
+from tests.harness.terminal.snapshots import campaign_screen
 
 KILL, PAUSE = NamedFault("raft", "kill", ""), NamedFault("raft", "pause", "")
 
@@ -27,13 +26,10 @@ def paused(verdict: Any = PASS, **fields: Any) -> Run:
     return ran(2, verdict, **{"nemeses": ("pause",), "applied": ("pause",), **fields})
 
 
-def test_the_summary_names_the_fault_and_what_to_do(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_summary_names_the_fault_and_what_to_do() -> None:
     found = answer(ran(1, PASS))
     assert (found["verdict"], found["exit_code"]) == ("inconclusive", 3)
-    show_summary(found, Path("runs"))
-    verdict, reason, *_ = capsys.readouterr().out.splitlines()
-    assert reason.startswith("not injected: raft: pause: the search ended before its turn: continue the campaign")
-    assert verdict.endswith("; not injected: pause")
+    assert "not injected: raft: pause: the search ended before its turn: continue" in campaign_screen(found)
 
 
 @pytest.mark.parametrize(

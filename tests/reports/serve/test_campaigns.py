@@ -12,7 +12,7 @@ from splitbrain.harness.search.record import FOLDER, Recorder
 from splitbrain.harness.search.recorded_run import RECORD_FILE, Failure, Run
 from splitbrain.reports.serve import campaign_chart
 from splitbrain.reports.serve.campaigns import Campaigns
-from splitbrain.reports.serve.store import Missing, RunName, Store
+from splitbrain.reports.serve.store import Missing, Store
 from tests.harness.campaign.runs import ERROR, FAIL, UNSURE, ran
 from tests.reports.serve.folders import Server, judged
 from tests.reports.serve.test_hostile_folders import harmless
@@ -43,10 +43,8 @@ def test_calls_and_failures_are_told(tmp_path: Path) -> None:
         ("pass", 2, 0, 0),
         ("fail", 4, 2, 2),
     ]
-    stale, doubled = campaigns.failures(campaign)
-    name = RunName("raft", kept.folder.split("/")[1])
-    assert (stale.failure["times"], stale.smallest, stale.kept) == (2, name, [name])
-    assert (doubled.failure["anomaly"], doubled.smallest, doubled.kept) == ("duplicate", None, [])
+    stale, doubled = campaign.document["failures"]
+    assert (stale["times"], doubled["anomaly"]) == (2, "duplicate")
 
 
 def test_a_test_does_not_pass_before_the_plan_of_an_earlier_failure_has(tmp_path: Path) -> None:

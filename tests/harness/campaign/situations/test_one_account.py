@@ -12,7 +12,6 @@ from splitbrain.harness.campaign import situations, written_claims
 from splitbrain.harness.campaign.coverage import missing_failovers
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.campaign.situations import situation_table
-from splitbrain.harness.campaign.tables import table_lines
 from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
@@ -22,6 +21,7 @@ from splitbrain.harness.search.survey import SCHEDULE, Tour
 from splitbrain.reports.campaign.page import write_campaign
 from tests.harness.campaign.runs import FAIL, ran
 from tests.harness.campaign.situations.test_situation_table import CALL, LOSSY, cells, measured, shown
+from tests.harness.terminal.snapshots import campaign_screen
 from tests.support.histories import Script, applied, indeterminate
 
 
@@ -131,12 +131,12 @@ def test_the_outputs_of_a_generated_campaign_agree(tmp_path: Path, tour: Tour, s
     runs = [generated_run(random, number) for number in range(random.randint(1, 12))]
     call = Call(0, ("raft",), 1, tours={"raft": {"workload": "set", "obstacles": {"power-losses": "it is excluded"}}})
     answer = document("nightly", Record((call,), tuple(runs)), 0, 1.0)
-    terminal = list(table_lines(answer, Path("runs")))
+    terminal = campaign_screen(answer).partition("what each fault costs")[2].splitlines()
     page = write_campaign(tmp_path / "page.html", answer, tmp_path).read_text()
     claims = claims_of(tmp_path, tour, *runs)
     words = situations.by_target(answer["situations"])["raft"]
     untested = [name for line in terminal if "not tested" in line for name in line.split(": ")[1].split(", ")]
-    assert all(escape(cell.text) in page for row in words.rows for cell in row)
+    assert all(escape(cell.text) in page for row in words.rows for cell in row if cell.is_known)
     for row in answer["situations"]:
         name, label, loss = row["situation"], row["label"], row["lost_writes"]
         own = [run for run in runs if run.situation == name]

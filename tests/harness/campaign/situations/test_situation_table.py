@@ -9,11 +9,12 @@ import pytest
 from splitbrain.harness.campaign import situations
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.campaign.situations import situation_table
-from splitbrain.harness.campaign.summary import show_brief, show_summary
+from splitbrain.harness.campaign.summary import Invocation, outline
 from splitbrain.harness.impact.figures import Impact, RefusedClients
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.situations import situation_of
+from splitbrain.harness.terminal.show import draw
 from splitbrain.reports.campaign.page import write_campaign
 from tests.harness.campaign.runs import FAIL, PASS, ran
 
@@ -115,7 +116,7 @@ def test_no_row_names_a_primary_that_no_run_knew() -> None:
 def test_a_loss_is_a_measurement_unless_a_claim_forbids_it(capsys: pytest.CaptureFixture[str]) -> None:
     lossy = measured(lost_writes=217, models=LOSSY)
     answer = document("nightly", Record((CALL,), (lossy, ran(2, PASS))), 0, 1.0)
-    show_summary(answer, Path("runs"))
+    draw(outline(answer, Invocation(Path("runs"))))
     sentence = "217 of 646 acknowledged writes were lost, which no claim forbids: runs/raft/1/report.html"
     assert f"primary cut off: {sentence}" in capsys.readouterr().out
     assert answer["exit_code"] == 0
@@ -123,7 +124,8 @@ def test_a_loss_is_a_measurement_unless_a_claim_forbids_it(capsys: pytest.Captur
 
 
 def test_a_failure_does_not_hide_the_rows_that_are_known(capsys: pytest.CaptureFixture[str]) -> None:
-    show_brief(document("nightly", Record((CALL,), (measured(), ran(2, FAIL))), 0, 1.0), Path("runs"), "raft")
+    answer = document("nightly", Record((CALL,), (measured(), ran(2, FAIL))), 0, 1.0)
+    draw(outline(answer | {"essentials": []}, Invocation()))
     printed = capsys.readouterr().out
     assert "primary cut off" in printed and "0 of 646" in printed and "primary killed" not in printed
 
@@ -158,7 +160,7 @@ def test_the_record_keeps_the_figures_and_ignores_damaged_ones() -> None:
 def test_the_page_keeps_text_from_the_record_as_text(tmp_path: Path) -> None:
     hostile = replace(measured(), remark="<script>alert(1)</script>", folder="../..")
     page = write_campaign(tmp_path / "page.html", document("x", Record((CALL,), (hostile,)), 0, 1.0), tmp_path)
-    section = page.read_text().partition('id="situations"')[2].partition("</section>")[0]
+    section = page.read_text().partition('id="costs-1"')[2].partition("</section>")[0]
     assert "&lt;script&gt;" in section and "<script" not in section and "href" not in section
 
 
@@ -176,6 +178,6 @@ def test_a_campaign_without_a_fault_passes_only_on_request(
 ) -> None:
     record = Record((Call(0, ("raft",), 1, needs_fault=needs_fault),), (ran(1, **{"applied": (), **fields}),))
     answer = document("nightly", record, 0, 1.0)
-    show_summary(answer, Path("runs"))
+    draw(outline(answer, Invocation(Path("runs"))))
     assert answer["verdict"] == verdict
     assert ("no fault has taken effect" in capsys.readouterr().out) == (verdict != "pass")
