@@ -19,10 +19,11 @@ from splitbrain.harness.failures.record import Continuation, ExplainDocument, Ex
 from splitbrain.harness.search.record import Call, Essential
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.selftest import published
-from splitbrain.harness.selftest.published import Reproduction, SeedResult
+from splitbrain.harness.selftest.published import Reproduction
 from tests.harness.cli.conftest import Splitbrain
 from tests.harness.cli.test_explain_and_verify import BUG, PLAN, build
 from tests.harness.documents.declared import assert_declared
+from tests.harness.selftest.test_scorecard import run_with
 
 RUN_WITH_RATE = Path(__file__).parents[2] / "stored" / "a717559" / "runs" / "quorum" / "20261229T110619-1"
 BUGGY = ("primary-backup", "--bug", "acknowledges-alone")
@@ -91,9 +92,8 @@ def test_the_description_of_every_plugin(kind: str) -> None:
 
 
 def test_a_reproduction() -> None:
-    shown = SeedResult(0, Verdict.FAIL, ("held", "a write was lost"), "", "runs/store/1", 1.0)
-    passed = SeedResult(0, Verdict.PASS, None, "", "", 1.0)
-    reproduction = Reproduction(published.load_bug(published.bug_names()[0]), (shown,), (passed,), 2.0)
+    bug = published.load_bug(published.bug_names()[0])
+    reproduction = Reproduction(bug, (run_with(Verdict.FAIL, bug.shows_as[0]),), (run_with(Verdict.PASS),), 2.0)
     assert_declared(commands.ReproductionDocument, reproduction.to_json())
 
 

@@ -107,19 +107,13 @@ def verify(outcomes: list[Outcome]) -> FixTest:
 
 
 def scorecard(outcomes: list[Outcome]) -> Scorecard:
-    results = [outcome.result for outcome in outcomes]
-    runs = [selftest.CleanRun("raft", 0, "register", (), 1, run.verdict, run.why, 1, run.is_outage) for run in results]
-    return Scorecard.of(runs, 1)
+    return Scorecard([selftest.TrialRow("raft", 1, "register", (), list(map(judged_run, outcomes)))])
 
 
 def bugs(outcomes: list[Outcome]) -> published.Reproduction:
     """Returns the reproduction of a bug whose fixed version had these runs."""
-    bug = Mock(shows_as=CLAIMS[:1])
-    runs = Mock(side_effect=map(judged_run, outcomes))
-    with patch.multiple(published, run_and_judge=runs, resolve=lambda plan: experiment()):
-        fixed = tuple(published._run(bug, bug.repaired, 1, Path()) for _ in outcomes)
-    found = published.SeedResult(1, Verdict.FAIL, (CLAIMS[0], "a stale read"), "", "", 1)
-    return published.Reproduction(bug, (found,), fixed, 1)
+    found = judged_run(Drawn("fail").outcome())
+    return published.Reproduction(Mock(shows_as=CLAIMS[:1]), (found,), tuple(map(judged_run, outcomes)), 1)
 
 
 @st.composite
@@ -159,11 +153,11 @@ def test_all_commands_agree_on_the_same_runs(runs: list[Drawn]) -> None:
     assert (verification.verdict, verification.passes) == (expected(shown["pass"] >= 2), counts[Verdict.PASS])
 
     card = scorecard(outcomes)
-    assert (card.verdict, Counter(card.trials[0].verdicts)) == (expected(shown["thin"] <= 0.02 * len(runs)), counts)
+    assert (card.verdict, +card.tally.count) == (expected(shown["thin"] <= 0.02 * len(runs)), counts)
 
     reproduction = bugs(outcomes)
     assert reproduction.verdict is expected(shown["pass"] > 0)
-    assert Counter(run.verdict for run in reproduction.repaired) == counts
+    assert Counter(run.result.verdict for run in reproduction.repaired) == counts
 
     compared = pooled("raft", [json_columns(outcome) for outcome in outcomes])
     assert (compared["verdict"], compared["is_outage"]) == (expected(not shown["thin"]), shown["outage"] > 0)
@@ -182,7 +176,6 @@ def test_an_outage_that_a_checker_finds_reaches_each_summary_of_a_run(tmp_path: 
     with patch.object(judge, "_check", return_value=check):
         assert run_and_judge(PLAN, CLAIMS, tmp_path, Keep.NONE).result.is_outage
         assert try_plan(PLAN).is_outage
-        assert selftest.clean("raft", 0, 1, {"time": 1, "settle": 0}).is_outage
 
 
 def test_a_checker_that_crashes_on_a_known_limit_is_an_error_of_the_campaign() -> None:
