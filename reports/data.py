@@ -22,8 +22,6 @@ from splitbrain.harness.documents.run import (
     CoverageDocument,
     Finding,
     RunDocument,
-    RunImpact,
-    RunIsolation,
     RunStats,
     UnconnectedDocument,
     anomaly_of,
@@ -32,7 +30,8 @@ from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures.record import Explanation
 from splitbrain.harness.history.faults import FaultDescription, FaultDocument, implied_description
 from splitbrain.harness.impact.figures import Impact
-from splitbrain.harness.impact.isolation import Reading
+from splitbrain.harness.impact.isolation import RunIsolation
+from splitbrain.harness.impact.measuring import RunImpact
 from splitbrain.harness.plans.script import plan_text
 from splitbrain.harness.plans.stored import read_plan
 from splitbrain.harness.timeline.entries import affected_nodes, fault_words
@@ -317,16 +316,16 @@ def _tests(stats: JsonObject) -> tuple[tuple[str, str, Mapping[str, int]], ...]:
     return tuple(sorted(tests, key=lambda test: "failed" not in test[2]))
 
 
-def _impact(stored: RunImpact | None) -> _ImpactRecord | None:
-    figures = Impact.from_json(stored)
-    if stored is None or figures is None or figures.outage_s is None:
+def _impact(stored: Json) -> _ImpactRecord | None:
+    impact = RunImpact.from_json(stored)
+    if impact is None or impact.outage_s is None:
         return None
-    return _ImpactRecord(figures, {name: anomaly_of(one) for name, one in stored["proofs"].items()}, stored["doubts"])
+    return _ImpactRecord(impact, {name: anomaly_of(one) for name, one in impact.proofs.items()}, impact.doubts)
 
 
-def _isolation(stored: RunIsolation | None) -> ClaimRecord | None:
-    observed = Reading.from_json(stored)
-    examples = tuple(map(anomaly_of, stored["examples"])) if stored else ()
+def _isolation(stored: Json) -> ClaimRecord | None:
+    observed = RunIsolation.from_json(stored)
+    examples = tuple(map(anomaly_of, observed.examples)) if observed else ()
     if observed is None or not (observed.sentence or examples):
         return None
     return ClaimRecord(observed.requested, None, Verdict.PASS, observed.sentence, anomalies=examples)

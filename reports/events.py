@@ -10,7 +10,7 @@ import re
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from heapq import nsmallest
 from itertools import groupby
 from operator import attrgetter
@@ -141,7 +141,7 @@ def _groups(errors: Sequence[Entry]) -> list[ErrorGroup]:
     for _, written in groupby(errors, key=lambda one: (one.time_ns, one.kind, one.node, one.peer, one.source)):
         one, *more = written
         if more and one.kind == LOG:
-            one = one._replace(text=f"{one.text[:130]} … {more[-1].text}")
+            one = replace(one, text=f"{one.text[:130]} … {more[-1].text}")
         if one.kind in (LOG, EXCHANGE, PROGRAM) and one.time_ns is not None and one.time_ns >= 0:
             text = f"{one.outcome} {one.reply[:24]}" if one.kind == EXCHANGE else one.text
             request = text_shape(one.text)[:12] if one.kind == EXCHANGE else b""

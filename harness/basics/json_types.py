@@ -55,3 +55,13 @@ def omitted_if_none() -> object:
 def required_except(*later: str) -> Callable[[dict[str, Any]], None]:
     """Returns the `json_schema_extra` of a model that writes all fields. Earlier releases lacked the `later` ones."""
     return lambda schema: schema.update(required=[name for name in schema["properties"] if name not in later])
+
+
+def declared_by(kind: str) -> object:
+    """Marks an object whose class is in a higher layer, such as `impact.measuring.RunImpact`.
+
+    Only the schema refers to that class. Whoever needs the object validates it, so damage to it costs nothing else.
+    """
+    from pydantic import WithJsonSchema
+
+    return WithJsonSchema({"$declared_by": kind})

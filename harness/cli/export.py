@@ -1,7 +1,6 @@
 # mypy: disallow-any-explicit
 """The `splitbrain export` command."""
 
-import json
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,7 +12,6 @@ from splitbrain.harness.cli.options import json_option, run_argument, stored_run
 from splitbrain.harness.terminal.output import echo, say
 
 if TYPE_CHECKING:
-    from splitbrain.harness.documents.commands import ExportDocument
     from splitbrain.harness.replay.export import Export
 
 
@@ -47,6 +45,7 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     out, and the command lists the variables that supply them.
     """
     from splitbrain.harness.basics.errors import UsageError
+    from splitbrain.harness.documents import reading
     from splitbrain.harness.documents.run_directory import RunFolder
     from splitbrain.harness.launcher.moving import announce_needs
     from splitbrain.harness.plans.plan import load
@@ -61,9 +60,8 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     files, variables = [path for path in public if path.exists()], [str(path) for path in public if not path.exists()]
     file = output or Path(f"{place.parent.name}-{place.name}.zip")
     written = export(folder, file, programs=programs, public=files, variables=variables)
-    document: ExportDocument = {**written.to_json(), "exit_code": 0}
     if as_json:
-        echo(json.dumps(document))
+        echo(reading.printed(written, exit_code=0))
     else:
         say("\n".join(_lines(written)))
     return 0
@@ -71,10 +69,10 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
 
 def _lines(written: Export) -> Iterator[str]:
     included = f", with {written.included} of the files that the run used" if written.included else ""
-    yield f"wrote {written.file} ({written.size / 1e6:.1f} MB){included}"
+    yield f"wrote {written.file} ({written.bytes / 1e6:.1f} MB){included}"
     if written.programs_left_out:
         yield f"  programs and libraries not included: {written.programs_left_out}; --programs adds them"
-    yield from (f"  the other machine needs the image {image}" for image in sorted(written.images))
+    yield from (f"  the other machine needs the image {image}" for image in written.images)
     yield from (f"  left out {path}: {why}" for path, why in written.withheld.items())
     if written.variables:
         yield f"  the other machine needs the variables {', '.join(written.variables)}; --include NAME adds a value"

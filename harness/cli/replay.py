@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import click
 
 from splitbrain.harness.cli.options import json_option, run_argument, runs_option, until_option, verbose_option
+from splitbrain.harness.documents import reading
 from splitbrain.harness.terminal.output import echo, say
 
 if TYPE_CHECKING:
@@ -21,8 +22,6 @@ if TYPE_CHECKING:
         ExecDocument,
         ReplayComparison,
         ReplayDocument,
-        SnapshotDocument,
-        TraceDocument,
     )
     from splitbrain.harness.documents.run_directory import RunFolder
     from splitbrain.harness.running.outcome import Outcome
@@ -189,7 +188,6 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
 def _failures(folder: RunFolder) -> list[KnownFailure]:
     """Returns a failure of each claim that the recorded run has violated."""
     from splitbrain.harness.batch.failure_identity import KnownFailure
-    from splitbrain.harness.documents import reading
     from splitbrain.harness.documents.run import RunDocument
 
     try:
@@ -215,12 +213,11 @@ def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence
     with RunProgress(stored.plan_to_repeat(folder)) as live:
         kept = snapshots.save_snapshot(folder, at_s, last=last, progress=live, core_nodes=core_nodes)
     if as_json:
-        document: SnapshotDocument = {**kept.to_json(), "exit_code": 0}
-        echo(json.dumps(document))
+        echo(reading.printed(kept, exit_code=0))
         return 0
     show.moment(kept)
     for node in dict.fromkeys(core_nodes):
-        commands = [shlex.join(core.command) for core in kept.cores if core.node == node]
+        commands = [core.command for core in kept.cores if core.node == node]
         echo("\n  ".join([f"to open the core files of {node}:", *commands]) if commands else f"{node} was not running")
     return 0
 
@@ -273,9 +270,8 @@ def _compare_traces(folder: RunFolder, as_json: bool) -> int:
     with RunProgress(plan) as live:
         compared = differences.compare_executions(resolve(plan), folder, live)
     code = Verdict.ERROR.exit_code if compared.differing else 0
-    document: TraceDocument = {**compared.to_json(), "exit_code": code}
     if as_json:
-        echo(json.dumps(document))
+        echo(reading.printed(compared, exit_code=code))
     else:
         say("\n".join(compared.lines()))
     return code

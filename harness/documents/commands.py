@@ -1,12 +1,11 @@
 """The JSON output of every command other than `run`, `campaign`, `findings`, `gate` and `compare`."""
 
 from collections.abc import Mapping, Sequence
-from typing import Literal, NotRequired, TypedDict
+from typing import Annotated, Literal, NotRequired, TypedDict
 
-from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName
+from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, declared_by
 from splitbrain.harness.contracts.checker import AnomalyDocument
 from splitbrain.harness.documents.run import FailingShare, RunDocument
-from splitbrain.harness.documents.run_files import MessageDocument, TimelineEntry
 
 # What `shrink` and `verify` print about a failed run.
 
@@ -139,33 +138,6 @@ class ReplayDocument(RunDocument, ReplayComparison):
     """The result of a replay, and whether its history is the recorded one."""
 
 
-class CoreFile(TypedDict):
-    node: str
-    file: str
-    executable: str
-    sysroot: str
-    command: str
-    """The command that opens it in gdb."""
-
-
-class SnapshotSummary(TypedDict):
-    folder: str
-    at_ns: int
-    is_end: bool
-    data: dict[str, str]
-    """The copy of each node's data directory."""
-    events: int
-    messages: int
-    last: list[MessageDocument]
-    cores: list[CoreFile]
-
-
-class SnapshotDocument(SnapshotSummary):
-    """What `replay --until` saved."""
-
-    exit_code: int
-
-
 class ExecDocument(TypedDict):
     """The result of the command that `replay --exec` ran."""
 
@@ -180,52 +152,11 @@ class ExecDocument(TypedDict):
     exit_code: int
 
 
-class TracedCall(TypedDict):
-    line: int
-    text: str
-
-
-class TraceSummary(TypedDict):
-    files: list[str]
-    equal: int
-    """The number of calls before the first difference. `before` has the last of them."""
-    before: list[str]
-    differing: list[TracedCall | None] | None
-    """The first call of each file that differs. Null stands for the end of a file."""
-    identical: bool
-
-
-class TraceDocument(TraceSummary):
-    """The comparison of two executions' system calls by `replay --trace`."""
-
-    exit_code: int
-
-
-class ExportSummary(TypedDict):
-    file: str
-    bytes: int
-    included: int
-    programs_left_out: int
-    withheld: dict[str, str]
-    """The files that may hold a secret, each with the reason."""
-    variables: list[str]
-    """The variables that a replay on another machine needs."""
-    visible: list[str]
-    """The passwords whose text the plan also has elsewhere."""
-    images: list[str]
-
-
-class ExportDocument(ExportSummary):
-    """What `export` wrote."""
-
-    exit_code: int
-
-
 class LogsDocument(TypedDict):
     """The timeline of a run."""
 
     notes: list[str]
-    entries: list[TimelineEntry]
+    entries: list[Annotated[JsonObject, declared_by("timeline.entries.Entry")]]
 
 
 class SeriesRun(TypedDict):

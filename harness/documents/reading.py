@@ -1,16 +1,17 @@
 """Reads and validates documents.
 
-A document is declared once: as a model if it has behaviour, and otherwise as a `TypedDict`. For the latter, the result
-is the parsed JSON itself, in today's form (`migrations`). Pydantic's copy is not returned, because it drops unknown
-fields, reorders the others, and turns integers into floats.
+A document is declared once: as a model or a dataclass if it has behaviour, and otherwise as a `TypedDict`. For the
+last, the result is the parsed JSON itself, in today's form (`migrations`). Pydantic's copy is not returned, because it
+drops unknown fields, reorders the others, and turns integers into floats.
 
 A missing or damaged document raises `UnreadableDocument`, which names the first defect.
 
-A part of a document that a model or a dataclass declares is read with `instance`, and written with `fields_of`.
+`instance` reads a part of a document whose damage is to be ignored, and `fields_of` writes a model or a dataclass.
 """
 
 import json
 from collections.abc import Iterator
+from dataclasses import is_dataclass
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
@@ -26,8 +27,10 @@ if TYPE_CHECKING:
 _SHOWN_CHARS_MAX = 40
 _EXPECTED = {
     "bool_type": "true or false",
+    "dataclass_type": "an object",
     "dict_type": "an object",
     "float_type": "a number",
+    "int_parsing": "an integer",
     "int_type": "an integer",
     "is_instance_of": "an object",
     "list_type": "a list",
@@ -83,10 +86,11 @@ def validate[Document](kind: type[Document], value: Json, source: str) -> Docume
 
     hashable_kind: type = kind
     try:
-        completed = _adapter(hashable_kind).validate_python(value, strict=True)
+        # Strict validation would accept only an instance for a dataclass, and no list for a tuple.
+        completed = _adapter(hashable_kind).validate_python(value, strict=not is_dataclass(kind))
     except ValidationError as problem:
         raise UnreadableDocument(f"{source}: {_defect(problem.errors()[0], value)}") from None
-    if isinstance(completed, BaseModel):
+    if isinstance(completed, BaseModel) or is_dataclass(completed):
         return cast("Document", completed)
     _add_defaults(value, completed)
     migrations.migrate(kind, value)
@@ -106,6 +110,11 @@ def fields_of(stored: object, *, exclude_defaults: bool = False) -> JsonObject:
     """Reverses `instance`."""
     kind: type = type(stored)
     return cast("JsonObject", _adapter(kind).dump_python(stored, exclude_defaults=exclude_defaults))
+
+
+def printed(result: object, exit_code: int) -> str:
+    """Returns what a command prints with `--json` for a dataclass."""
+    return json.dumps({**fields_of(result), "exit_code": exit_code}, default=str)
 
 
 @cache

@@ -3,7 +3,7 @@
 from typing import Annotated, Literal, NotRequired, TypedDict
 
 from splitbrain import __version__
-from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, checked_by, default
+from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, checked_by, declared_by, default
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument
 from splitbrain.harness.history.faults import FaultDocument
 
@@ -271,30 +271,7 @@ Seen = Literal["no", "writers", "yes"]
 """Whether a phenomenon has occurred. `writers` means that it did only in transactions that write."""
 
 
-class IsolationReading(TypedDict):
-    """The isolation that was observed at the level which the clients requested."""
-
-    requested: str
-    refuted: int
-    """The number of violated models, counted from the strongest."""
-    refuted_by: str
-    """The anomaly that violates the weakest of them."""
-    transactions: int
-    """The committed transactions that tested `model`."""
-    anomalies: dict[str, int]
-    lost_writes: int | None
-    """Null if it was not measured."""
-    model: str | None
-    """The strongest model that is not refuted. Null if there is none, or too little evidence."""
-    phenomena: NotRequired[dict[str, Seen]]
-    """The phenomena of Hermitage that were tested."""
-
-
-class RunIsolation(IsolationReading):
-    """The isolation of a run, with one example of each type of anomaly."""
-
-    examples: list[AnomalyDocument]
-
+type IsolationReading = Annotated[JsonObject, declared_by("impact.isolation.NamedReading")]
 
 SideName = Literal["down", "cut off", "connected"]
 
@@ -310,40 +287,6 @@ class RefusedClientsDocument(TypedDict):
     is_open: bool
     """Whether it lasted until the end of the load, so that `seconds` is a lower bound."""
     lasts_until_heal: bool
-
-
-class ImpactFigures(TypedDict):
-    """What the faults of a run cost, whatever is claimed. Null means that a figure was not measured."""
-
-    failovers: int | None
-    """The number of times that another node took over as the primary."""
-    outage_s: float | None
-    """The longest time in which writes to some keys were requested, and none was acknowledged and kept."""
-    is_outage_open: bool
-    """Whether that outage lasted until the end of the load, so that `outage_s` is a lower bound."""
-    outage_share: NotRequired[float | None]
-    """The share of the keys that the outage affected. Null unless other keys were served meanwhile."""
-    refused_clients: NotRequired[list[RefusedClientsDocument] | None]
-    """An entry for each side whose writes were refused. Unlike `outage_s`, it counts a lost write as served."""
-    acknowledged_writes: int | None
-    lost_writes: int | None
-    loss_duration_s: NotRequired[float | None]
-    """The longest time from the first to the last acknowledgement of the writes that were lost around one fault."""
-    is_loss_exact: bool
-    """False if `lost_writes` is a lower bound."""
-    replicas_agree: bool | None
-    rival_primaries: NotRequired[list[str]]
-    """The nodes that all still acted as the primary in the end, although one had replaced another."""
-    models: dict[str, bool | None]
-    """In a comparison or a campaign: whether each model held, strongest first. Null if it is undecided."""
-
-
-class RunImpact(ImpactFigures):
-    """The figures of a run with their evidence, by `outage`, `lost_writes`, `replicas_agree` or the name of a model."""
-
-    proofs: dict[str, AnomalyDocument]
-    doubts: dict[str, str]
-    """Why a figure is missing, undecided, or a lower bound."""
 
 
 class UnconnectedDocument(TypedDict):
@@ -405,8 +348,8 @@ class RunDocument(TypedDict):
     finding: NotRequired[Finding]
     """The explanation of a failed run. `explain` updates it."""
     unconnected: NotRequired[UnconnectedDocument]
-    impact: NotRequired[RunImpact]
-    isolation: NotRequired[RunIsolation]
+    impact: NotRequired[Annotated[JsonObject, declared_by("impact.measuring.RunImpact")]]
+    isolation: NotRequired[Annotated[JsonObject, declared_by("impact.isolation.RunIsolation")]]
     notes: NotRequired[list[str]]
     problem: NotRequired[str]
     """A failure of splitbrain or its environment."""

@@ -40,69 +40,11 @@ class SceneLine(TypedDict):
     left_out: int
 
 
-class MessageDocument(TypedDict):
-    """A network message."""
-
-    source: str
-    dest: str
-    sent_ns: int
-    ended_ns: int | None
-    fate: Literal["arrived", "held", "cut", "lost", "down", "closed", "late", "under way"]
-    faults: list[str]
-    type: str
-    body: str
-    cut: bool
-    """Whether the body is truncated."""
-    about: bool
-    """Whether the message concerns the violation."""
-    process: int | None
-
-
-class MessageLine(MessageDocument):
-    scene: int
-
-
 class ExchangesHeader(TypedDict):
     """The first line of exchanges.jsonl."""
 
     format: int
     notes: list[str]
-
-
-class _EntryFields(TypedDict):
-    kind: str
-    node: str
-    source: str
-    """The log, fault, claim, process or connection."""
-    text: str
-    peer: NotRequired[str]
-    reply: NotRequired[str]
-    outcome: NotRequired[str]
-    is_error: NotRequired[bool]
-    plain_text: NotRequired[str]
-    """The text without the framing of its protocol."""
-    plain_reply: NotRequired[str]
-    arrived_ns: NotRequired[int | None]
-    answered_ns: NotRequired[int | None]
-    replied_ns: NotRequired[int | None]
-
-
-class TimelineEntry(_EntryFields):
-    """Something that happened in a run. Optional fields are absent if they are empty."""
-
-    time_ns: int | None
-    """Counts from the start of the load. Null for a log line whose time is unknown."""
-
-
-class ExchangeLine(_EntryFields):
-    """A request and its reply in exchanges.jsonl."""
-
-    time_ns: int
-
-
-DiskAction = Literal[
-    "open", "create", "link", "write", "begin-sync", "sync", "truncate", "rename", "exchange", "remove", "loss"
-]
 
 
 class DiskCallsHeader(TypedDict):
@@ -113,42 +55,6 @@ class DiskCallsHeader(TypedDict):
     end_ns: int
     values: list[str]
     """The values that were looked for in the written bytes."""
-
-
-class ValuePlace(TypedDict):
-    """The bytes of a file in which a value of a violation was found."""
-
-    value: str
-    """The key and the value, as in `4=57`, or an ID."""
-    offset: int
-    size: int
-
-
-class DiskCallLine(TypedDict):
-    """A call that a node made on a file, or what a power loss left of a file, in disk-calls.jsonl."""
-
-    time_ns: int
-    node: str
-    action: DiskAction
-    """`begin-sync` is a sync that never ended."""
-    file: str
-    """The name that the file had at that time. The name of a directory ends with `/`, and `/` is the whole disk."""
-    offset: NotRequired[int]
-    """The start of a write, or of a sync that covers only a part of its file."""
-    size: NotRequired[int]
-    """The length of a write or of such a sync, or the size after a truncation or a loss. A loss without it has removed
-    the name."""
-    error: NotRequired[str]
-    """The error of a failed call, such as `EIO`. The rest of a short write is a failed write of its own."""
-    new_name: NotRequired[str]
-    began_ns: NotRequired[int]
-    """The time at which a sync began. It covers the writes until then."""
-    is_mapped: NotRequired[bool]
-    """Whether a write consists of stores to mapped memory, which are noticed up to five seconds late."""
-    lost: NotRequired[list[list[int]]]
-    """The start and the end of each range within the file that a loss has changed."""
-    values: NotRequired[list[ValuePlace]]
-    """The values in a write, or in the file after a loss."""
 
 
 class CoreLine(TypedDict):

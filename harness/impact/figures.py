@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Self, cast, get_args
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.run import ImpactFigures, RefusedClientsDocument, SideName
+from splitbrain.harness.documents.run import RefusedClientsDocument, SideName
 from splitbrain.harness.verdicts.models import LADDER
 
 if TYPE_CHECKING:
@@ -44,10 +44,10 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
 
     Attributes:
         failovers: The number of times that another node took over as the primary.
-        outage_s: The longest outage of writes (see `harness.impact.outage`).
+        outage_s: The longest time in which writes to some keys were requested, and none was acknowledged and kept.
         is_outage_open: Whether that outage lasted until the end of the load.
         outage_share: The share of the keys that it affected. None unless other keys were served meanwhile.
-        refused_clients: The longest refusal on each side that had one (see `harness.impact.outage`).
+        refused_clients: The longest refusal on each side that had one. It counts a lost write as served.
         acknowledged_writes: The writes that the system acknowledged. None if it is unknown which operations write,
             unless `lost_writes` was counted among those that are known to.
         lost_writes: The acknowledged writes that were lost.
@@ -79,11 +79,8 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
         """Returns None for invalid input."""
         return None if raw is None else reading.instance(cls, raw)
 
-    def to_json(self) -> ImpactFigures:
-        return cast("ImpactFigures", self.model_dump(mode="json"))
-
     def refused_clients_json(self) -> list[RefusedClientsDocument] | None:
-        return self.to_json()["refused_clients"]
+        return cast("list[RefusedClientsDocument] | None", self.model_dump(mode="json")["refused_clients"])
 
     @property
     def is_outage_exact(self) -> bool:

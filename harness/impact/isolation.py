@@ -10,14 +10,14 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
-from typing import TYPE_CHECKING, Annotated, NamedTuple, Self, cast, get_args
+from typing import TYPE_CHECKING, Annotated, NamedTuple, Self, get_args
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 from splitbrain.harness import native
 from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Result
+from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument, Result
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.documents.reading import instance
 from splitbrain.harness.documents.run import Seen
@@ -26,8 +26,7 @@ from splitbrain.harness.history.operation import Type
 from splitbrain.harness.verdicts.models import LADDER, TRANSACTIONAL
 
 if TYPE_CHECKING:
-    from splitbrain.harness.basics.json_types import Json
-    from splitbrain.harness.documents.run import IsolationReading, RunIsolation
+    from splitbrain.harness.basics.json_types import Json, JsonObject
     from splitbrain.harness.history.operation import Operation
     from splitbrain.harness.impact.measuring import Facts
     from splitbrain.harness.impact.models import Ladder
@@ -135,10 +134,23 @@ def requested_by(target: Target) -> str | None:
     return "-".join(level.lower().split()) if isinstance(level, str) and level else None
 
 
-def reading_to_json(reading: Reading) -> IsolationReading:
+class NamedReading(Reading):  # type: ignore[explicit-any]
+    """The isolation that was observed at the level which the clients requested."""
+
+    model: str | None
+    """The strongest model that is not refuted. Null if there is none, or too little evidence."""
+
+
+class RunIsolation(NamedReading):  # type: ignore[explicit-any]
+    """The isolation of a run, with one example of each type of anomaly."""
+
+    examples: list[AnomalyDocument]
+
+
+def reading_to_json(reading: Reading) -> JsonObject:
     """Returns a reading with the name of its model, which is None unless the run has tested one."""
     model = model_after(reading.refuted) if reading.is_tested else None
-    return cast("IsolationReading", reading.model_dump(mode="json") | {"model": model})
+    return reading.model_dump(mode="json") | {"model": model}
 
 
 # The measurement of a run: the levels that it refutes, up to the first that it does not.
@@ -151,7 +163,7 @@ class Isolation:
     reading: Reading
     examples: Sequence[Anomaly] = ()
 
-    def to_json(self) -> RunIsolation:
+    def to_json(self) -> JsonObject:
         return {**reading_to_json(self.reading), "examples": [example.to_json() for example in self.examples]}
 
     def undecided(self) -> Isolation:

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.basics.json_types import Json
+from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Loss, Result
+from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument, Loss, Result
 from splitbrain.harness.contracts.target import detached_nodes
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.impact.figures import Impact, RefusedClients
@@ -24,7 +24,6 @@ from splitbrain.harness.verdicts.models import expectations_of
 from splitbrain.harness.verdicts.stalls import LONG_STALL_NS, MATERIAL_SHARE, Stalls
 
 if TYPE_CHECKING:
-    from splitbrain.harness.documents.run import RunImpact
     from splitbrain.harness.history.history import History
 
 
@@ -145,6 +144,14 @@ class Facts:
         return bool(difference.ops) and all(processes[bisect_left(indices, event)] >= 0 for event in difference.ops)
 
 
+class RunImpact(Impact):  # type: ignore[explicit-any]  # in Pydantic's base class
+    """The figures of a run with their evidence, by `outage`, `lost_writes`, `replicas_agree` or the name of a model."""
+
+    proofs: dict[str, AnomalyDocument]
+    doubts: dict[str, str]
+    """Why a figure is missing, undecided, or a lower bound."""
+
+
 @dataclass(frozen=True, slots=True)
 class Measurement:
     """The `figures` of a run, and the `facts` behind them.
@@ -162,12 +169,9 @@ class Measurement:
         """Leaves out the facts, because their history cannot pass to another process."""
         return Measurement, (self.figures, self.proofs, self.doubts)
 
-    def to_json(self) -> RunImpact:
-        return {
-            **self.figures.to_json(),
-            "proofs": {name: proof.to_json() for name, proof in self.proofs.items()},
-            "doubts": dict(self.doubts),
-        }
+    def to_json(self) -> JsonObject:
+        proofs = {name: proof.to_json() for name, proof in self.proofs.items()}
+        return {**self.figures.model_dump(mode="json"), "proofs": proofs, "doubts": dict(self.doubts)}
 
     def undecided(self, why: str) -> Measurement:
         """Returns only what is certain in a run that lacks the evidence for a pass: it keeps no model."""

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.clusters.programs.configuration import HARNESS, View
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.documents.commands import DifferenceDocument, TracedCall, TraceSummary
+from splitbrain.harness.documents.commands import DifferenceDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans.experiment import Experiment
@@ -196,17 +196,7 @@ class TraceComparison:
     equal: int
     before: Sequence[str]
     differing: tuple[Call | None, Call | None] | None
-
-    def to_json(self) -> TraceSummary:
-        """Returns the object that `replay --trace --json` prints."""
-        calls = [TracedCall(line=call.line, text=call.text) if call else None for call in self.differing or ()]
-        return {
-            "files": list(self.files),
-            "equal": self.equal,
-            "before": list(self.before),
-            "differing": calls or None,
-            "identical": self.differing is None,
-        }
+    identical: bool
 
     def lines(self) -> Iterator[str]:
         """Yields the lines that `replay --trace` prints."""
@@ -252,10 +242,10 @@ def compare_traces(one: str | os.PathLike[str], other: str | os.PathLike[str]) -
     equal = 0
     for first, second in zip_longest(_calls(Path(one)), _calls(Path(other))):
         if first is None or second is None or _without_arguments(first) != _without_arguments(second):
-            return TraceComparison(files, equal, list(before), (first, second))
+            return TraceComparison(files, equal, list(before), (first, second), identical=False)
         before.append(first.text)
         equal += 1
-    return TraceComparison(files, equal, list(before), None)
+    return TraceComparison(files, equal, list(before), None, identical=True)
 
 
 def _without_arguments(call: Call) -> tuple[str, str]:

@@ -28,7 +28,6 @@ from splitbrain.harness.basics.text import no_such
 from splitbrain.harness.clusters.linux.namespaces import TEMPORARY_DIRECTORIES
 from splitbrain.harness.clusters.programs.configuration import TOP
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.commands import ExportSummary
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.documents.run_files import ExportManifest
 from splitbrain.harness.history.history import History
@@ -339,26 +338,13 @@ class Export:
     """
 
     file: Path
-    size: int
+    bytes: int
     included: int
     programs_left_out: int
     withheld: Mapping[str, str]
-    images: Collection[str]
-    variables: Collection[str] = ()
-    visible: Collection[str] = ()
-
-    def to_json(self) -> ExportSummary:
-        """Returns the object that `export --json` prints."""
-        return {
-            "file": str(self.file),
-            "bytes": self.size,
-            "included": self.included,
-            "programs_left_out": self.programs_left_out,
-            "withheld": dict(self.withheld),
-            "variables": list(self.variables),
-            "visible": list(self.visible),
-            "images": sorted(self.images),
-        }
+    images: list[str]
+    variables: list[str]
+    visible: list[str]
 
 
 def export(
@@ -396,7 +382,7 @@ def export(
         name for source, name in confidential.names.items() if name not in values and _file(source) not in allowed
     ]
     counts = len(chosen.wanted), chosen.programs_left_out
-    images = set(inputs.images.values() if inputs else ())
+    images = sorted(set(inputs.images.values() if inputs else ()))
     return Export(file, file.stat().st_size, *counts, chosen.withheld, images, needed, _visible(confidential, needed))
 
 

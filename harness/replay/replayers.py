@@ -24,7 +24,6 @@ from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.clusters.programs.configuration import EPOCH_S
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.commands import CoreFile
 from splitbrain.harness.documents.run_directory import Epoch, RunFolder
 from splitbrain.harness.documents.run_files import CoreLine
 from splitbrain.harness.history.events import STAND_INS
@@ -365,7 +364,7 @@ class KeepingTap(Tap):
             source = "" if one.process is None else f"process {one.process}"
             is_error = one.fate not in (*_DELIVERED, Fate.UNDER_WAY)
             entry = Entry(one.sent_ns, EXCHANGE, node, source, one.body + " …" * one.cut, peer, "", outcome, is_error)
-            yield entry._replace(arrived_ns=one.ended_ns) if one.fate in _DELIVERED else entry
+            yield replace(entry, arrived_ns=one.ended_ns) if one.fate in _DELIVERED else entry
 
 
 def save_traffic(
@@ -380,7 +379,7 @@ def save_traffic(
         _write_capture(run, recorded)
     if isinstance(replay, Overhearing) and replay.disk_query:
         hide = cache(experiment.confidential.hide)
-        calls = [call._replace(file=hide(call.file), new_name=hide(call.new_name)) for call in replay.disk_calls.calls]
+        calls = [replace(call, file=hide(call.file), new_name=hide(call.new_name)) for call in replay.disk_calls.calls]
         logs.write_disk_calls(run, replay.disk_calls._replace(calls=calls))
     notes = []
     if omitted:
@@ -422,21 +421,8 @@ class Core:
     file: Path
     executable: Path
     sysroot: Path
-
-    @property
-    def command(self) -> list[str]:
-        """The command that opens the core file."""
-        return ["gdb", "-iex", f"set sysroot {self.sysroot}", str(self.executable), str(self.file)]
-
-    def to_json(self) -> CoreFile:
-        """Returns this core file's entry in the `cores` list of `replay --until --json`."""
-        return {
-            "node": self.node,
-            "file": str(self.file),
-            "executable": str(self.executable),
-            "sysroot": str(self.sysroot),
-            "command": shlex.join(self.command),
-        }
+    command: str
+    """The command that opens the core file."""
 
 
 def add_sysroots(directory: Path, inputs: Inputs) -> None:
@@ -468,12 +454,10 @@ def _entries(directory: Path) -> list[CoreLine]:
 
 
 def list_cores(directory: Path) -> list[Core]:
-    return [
-        Core(
-            one["node"],
-            directory / one["file"],
-            Path(f"{directory / one['node']}{one['executable']}"),
-            directory / one["node"],
-        )
-        for one in _entries(directory)
-    ]
+    cores = []
+    for entry in _entries(directory):
+        file, sysroot = directory / entry["file"], directory / entry["node"]
+        executable = Path(f"{sysroot}{entry['executable']}")
+        command = shlex.join(["gdb", "-iex", f"set sysroot {sysroot}", str(executable), str(file)])
+        cores.append(Core(entry["node"], file, executable, sysroot, command))
+    return cores

@@ -5,7 +5,7 @@ import math
 import os
 import shutil
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,7 +16,6 @@ from splitbrain.harness.basics.text import no_such
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.system import Finished
-from splitbrain.harness.documents.commands import SnapshotSummary
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Operation
@@ -39,31 +38,22 @@ HISTORY, MESSAGES, LOGS = "history.jsonl", "messages.txt", "logs"
 class Moment:
     """A snapshot of a run at `at_ns`, stored in `folder`.
 
-    `is_end` is true if the run ended at that time. `nodes` lists the nodes whose data directories were copied. The list
-    is empty if the nodes are Python objects.
+    `is_end` is true if the run ended at that time. `data` has the copy of each node's data directory. It is empty if
+    the nodes are Python objects.
     """
 
     folder: Path
     at_ns: int
     is_end: bool
-    nodes: Sequence[str]
+    data: Mapping[str, Path]
     events: int
     messages: int
-    last: Sequence[Message]
-    cores: Sequence[Core] = ()
+    last: list[Message]
+    cores: list[Core]
 
-    def to_json(self) -> SnapshotSummary:
-        """Returns the object that `replay --until --json` prints."""
-        return {
-            "folder": str(self.folder),
-            "at_ns": self.at_ns,
-            "is_end": self.is_end,
-            "data": {node: str(self.folder / node) for node in self.nodes},
-            "events": self.events,
-            "messages": self.messages,
-            "last": [message.to_json() for message in self.last],
-            "cores": [core.to_json() for core in self.cores],
-        }
+    @property
+    def nodes(self) -> list[str]:
+        return list(self.data)
 
 
 def save_snapshot(
@@ -109,9 +99,9 @@ def save_snapshot(
         own_files.note(run, folder)
     finally:
         shutil.rmtree(draft, ignore_errors=True)
-    nodes = [node for node in experiment.plan.node_names if (folder / node).is_dir()]
+    data = {node: folder / node for node in experiment.plan.node_names if (folder / node).is_dir()}
     dumped = replayers.list_cores(folder / replayers.CORES_DIRECTORY)
-    return Moment(folder, at_ns, at_ns == times[-1], nodes, events, transcript.count, list(transcript.last), dumped)
+    return Moment(folder, at_ns, at_ns == times[-1], data, events, transcript.count, list(transcript.last), dumped)
 
 
 def _check_core_nodes(experiment: Experiment, nodes: Sequence[str]) -> None:

@@ -101,7 +101,7 @@ class _Reader:
             self._drafts[-1].occurrences += self._occurrences(call, data)
         elif event == "write" and "error" not in entry:
             self._written.add((node, posixpath.dirname(file)))
-            write = call._replace(action="write", is_mapped=entry["mapped"])
+            write = replace(call, action="write", is_mapped=entry["mapped"])
             self._drafts.append(_Draft(write, self._occurrences(write, data)))
         else:
             self._drafts += map(_Draft, self._without_data(call, entry))
@@ -119,15 +119,15 @@ class _Reader:
         if event not in ("open", "begin-sync", "sync"):
             self._tails.pop((call.node, call.file), None)
         if "error" in entry:
-            call = call._replace(error=errno.errorcode.get(entry["error"], "an error"))
+            call = replace(call, error=errno.errorcode.get(entry["error"], "an error"))
         if event == "open":
             return [call] if (call.node, posixpath.dirname(call.file)) in self._written else []
         if event == "resize":
-            return [call._replace(action="truncate")] if call.error or entry["size"] < entry["old_size"] else []
+            return [replace(call, action="truncate")] if call.error or entry["size"] < entry["old_size"] else []
         if event in ("begin-sync", "sync"):
-            return self._sync(call._replace(action=event), entry)
+            return self._sync(replace(call, action=event), entry)
         lost = tuple((start, end) for start, end in entry.get("ranges", ()))
-        return [call._replace(action=event, new_name=entry.get("to", ""), lost=lost)]
+        return [replace(call, action=event, new_name=entry.get("to", ""), lost=lost)]
 
     def _sync(self, call: DiskCall, entry: Mapping[str, Any]) -> Iterable[DiskCall]:
         if call.error:  # it is no longer in progress
@@ -138,7 +138,7 @@ class _Reader:
         if call.action == "begin-sync":
             self._syncs[call.node, entry["id"]] = call
             return []
-        return [call._replace(began_ns=self._syncs.pop((call.node, entry["id"]), call).time_ns)]
+        return [replace(call, began_ns=self._syncs.pop((call.node, entry["id"]), call).time_ns)]
 
     def _occurrences(self, call: DiskCall, data: bytes) -> list[Occurrence]:
         end, tail = self._tails.get((call.node, call.file), (0, b""))
@@ -151,7 +151,7 @@ class _Reader:
     def _marked(self, draft: _Draft) -> DiskCall:
         occurrences = filter(self._search.counts, draft.occurrences)
         marks = tuple(Mark(found.value, found.start, found.end - found.start) for found in occurrences)
-        return draft.call._replace(values=marks) if marks else draft.call
+        return replace(draft.call, values=marks) if marks else draft.call
 
 
 # Attributes the messages of real programs to the clients' operations, and replies to their requests.

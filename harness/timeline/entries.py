@@ -4,8 +4,8 @@ import json
 import re
 from base64 import b64encode
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.contracts.aimed_faults import SUMMARY
@@ -23,7 +23,6 @@ from splitbrain.harness.verdicts.stalls import STALL, Stall
 from splitbrain.harness.verdicts.witness import invocations_of
 
 if TYPE_CHECKING:
-    from splitbrain.harness.documents.run_files import TimelineEntry
     from splitbrain.harness.history.history import History
 
 
@@ -43,20 +42,9 @@ _INTEGER = re.compile(rb"\x00\x00\x00(?:\x02([\x00-\x1f].)|\x04(\x00...)|\x08(\x
 _LINE_BREAKS = re.compile(r"(?:\r?\n)+(?![\x00-\x08])")
 _BINARY = re.compile(r"[\x00-\x1f\x7f-\x9f\ufffd]+↵?")
 
-_OPTIONAL_FIELDS: Final = (
-    "peer",
-    "reply",
-    "outcome",
-    "is_error",
-    "plain_text",
-    "plain_reply",
-    "arrived_ns",
-    "answered_ns",
-    "replied_ns",
-)
 
-
-class Entry(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Entry:
     """Something that happened in a run.
 
     `time_ns` counts from the start of the load, and is None for a log line whose time is unknown. `source` is the name
@@ -82,24 +70,9 @@ class Entry(NamedTuple):
     answered_ns: int | None = None
     replied_ns: int | None = None
 
-    @classmethod
-    def of(cls, raw: TimelineEntry) -> Entry:
-        """Reverses `to_json`, and ignores the fields of later releases."""
-        return cls._make(map((cls._field_defaults | raw).get, cls._fields))
-
-    def to_json(self) -> TimelineEntry:
+    def to_json(self) -> JsonObject:
         """Returns the entry without its empty optional fields."""
-        document: TimelineEntry = {
-            "time_ns": self.time_ns,
-            "kind": self.kind,
-            "node": self.node,
-            "source": self.source,
-            "text": self.text,
-        }
-        for name in _OPTIONAL_FIELDS:
-            if value := getattr(self, name):
-                document[name] = value
-        return document
+        return reading.fields_of(self, exclude_defaults=True)
 
 
 def printable_text(data: bytes) -> str:

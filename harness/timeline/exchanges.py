@@ -16,7 +16,7 @@ import struct
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise, zip_longest
 from typing import TYPE_CHECKING
 from uuid import UUID
@@ -24,7 +24,7 @@ from uuid import UUID
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.documents.run_files import ExchangeLine, ExchangesHeader
+from splitbrain.harness.documents.run_files import ExchangesHeader
 from splitbrain.harness.timeline.entries import EXCHANGE, Entry, duration, printable_text, seconds
 from splitbrain.harness.traffic.messages import AGGREGATES, Encryption, http_message, resp_tokens
 
@@ -131,7 +131,8 @@ def _paired(packets: Sequence[Packet], end_ns: int, encryption: Encryption) -> I
         reply_text = reply_label or _text(one.reply)
         entry = Entry(first.sent_ns, EXCHANGE, node, source, text, peer, reply_text, outcome, is_error)
         plain_text, plain_reply = readers[first.connection].read(request, reply)
-        yield entry._replace(
+        yield replace(
+            entry,
             plain_text=request_label or plain_text,
             plain_reply=reply_label or plain_reply,
             arrived_ns=_arrival_ns(one.request),
@@ -207,8 +208,8 @@ def read_exchanges(run: RunFolder) -> tuple[list[Entry], list[str]]:
     try:
         with run.exchanges.open("rb") as lines:
             header = reading.parse(ExchangesHeader, lines.readline(), name, line=1)
-            stored = (reading.parse(ExchangeLine, line, name, line=number) for number, line in enumerate(lines, 2))
-            return [Entry.of({**exchange, "kind": EXCHANGE}) for exchange in stored], header["notes"]
+            exchanges = [reading.parse(Entry, line, name, line=number) for number, line in enumerate(lines, 2)]
+            return exchanges, header["notes"]
     except FileNotFoundError:
         remedy = "For a simulated run, `splitbrain report --exchanges RUN` adds them."
         return [], [f"Network messages were not recorded. {remedy}"]

@@ -6,10 +6,10 @@ import os
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.clusters.linux import node_output
@@ -17,7 +17,7 @@ from splitbrain.harness.clusters.maelstrom import FOLDER
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_directory import Epoch, RunFolder
-from splitbrain.harness.documents.run_files import DiskAction, DiskCallLine, DiskCallsHeader
+from splitbrain.harness.documents.run_files import DiskCallsHeader
 from splitbrain.harness.history.history import History
 from splitbrain.harness.test_output.failure_text import as_printed
 from splitbrain.harness.test_output.logs import without_colours
@@ -161,29 +161,47 @@ NAMELESS = " (deleted)"
 """The ending of the name of an open file that has been removed or replaced."""
 
 
-class Mark(NamedTuple):
-    """The place of a value in a file."""
+DiskAction = Literal[
+    "open", "create", "link", "write", "begin-sync", "sync", "truncate", "rename", "exchange", "remove", "loss"
+]
+
+
+@dataclass(frozen=True, slots=True)
+class Mark:
+    """The bytes of a file in which a value of a violation was found."""
 
     value: str
+    """The key and the value, as in `4=57`, or an ID."""
     offset: int
     size: int
 
 
-class DiskCall(NamedTuple):
-    """A call on a file, or what a power loss left of one. `DiskCallLine` describes the fields."""
+@dataclass(frozen=True, slots=True)
+class DiskCall:
+    """A call that a node made on a file, or what a power loss left of a file. Its line omits the default values."""
 
     time_ns: int
     node: str
     action: DiskAction
+    """`begin-sync` is a sync that never ended."""
     file: str
+    """The name that the file had at that time. The name of a directory ends with `/`, and `/` is the whole disk."""
     offset: int = 0
+    """The start of a write, or of a sync that covers only a part of its file."""
     size: int | None = None
+    """The length of a write or of such a sync, or the size after a truncation or a loss. A loss without it has removed
+    the name."""
     error: str = ""
+    """The error of a failed call, such as `EIO`. The rest of a short write is a failed write of its own."""
     new_name: str = ""
     began_ns: int | None = None
+    """The time at which a sync began. It covers the writes until then."""
     is_mapped: bool = False
+    """Whether a write consists of stores to mapped memory, which are noticed up to five seconds late."""
     lost: tuple[tuple[int, int], ...] = ()
+    """The start and the end of each range within the file that a loss has changed."""
     values: tuple[Mark, ...] = ()
+    """The values in a write, or in the file after a loss."""
 
     @property
     def end(self) -> int:
@@ -215,14 +233,8 @@ def is_same_file(path: str, other: str) -> bool:
 def write_disk_calls(run: RunFolder, recorded: DiskCalls) -> None:
     """Raises `RecordingError`."""
     header = DiskCallsHeader(start_ns=recorded.start_ns, end_ns=recorded.end_ns, values=list(recorded.values))
-    lines = [header, *map(_without_defaults, recorded.calls)]
+    lines = [header, *(reading.fields_of(call, exclude_defaults=True) for call in recorded.calls)]
     run.write(run.path / DISK_CALLS_FILE, "".join(f"{json.dumps(line)}\n" for line in lines))
-
-
-def _without_defaults(call: DiskCall) -> dict[str, object]:
-    defaults = DiskCall._field_defaults
-    fields = {name: value for name, value in call._asdict().items() if name not in defaults or value != defaults[name]}
-    return fields | ({"values": [mark._asdict() for mark in call.values]} if call.values else {})
 
 
 def read_disk_calls(run: RunFolder) -> DiskCalls:
@@ -230,20 +242,10 @@ def read_disk_calls(run: RunFolder) -> DiskCalls:
     try:
         with (run.path / DISK_CALLS_FILE).open("rb") as lines:
             header = reading.parse(DiskCallsHeader, lines.readline(), DISK_CALLS_FILE)
-            calls = [_call(reading.parse(DiskCallLine, line, DISK_CALLS_FILE)) for line in lines]
+            calls = [reading.parse(DiskCall, line, DISK_CALLS_FILE) for line in lines]
     except OSError, UsageError, ValueError:
         return DiskCalls()
     return DiskCalls(calls, header["start_ns"], header["end_ns"], header["values"])
-
-
-def _call(line: DiskCallLine) -> DiskCall:
-    plain = DiskCall._make(map((DiskCall._field_defaults | line).get, DiskCall._fields))
-    if not (plain.lost or plain.values):
-        return plain
-    return plain._replace(
-        lost=tuple((start, end) for start, end in line.get("lost", ())),
-        values=tuple(Mark(mark["value"], mark["offset"], mark["size"]) for mark in line.get("values", ())),
-    )
 
 
 # Gives each failed test its own time, in place of the time at which its command exited.

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from splitbrain.harness.documents.run_files import MessageDocument
+    pass
 
 
 # The framing of HTTP/1 and of RESP, the protocol of Redis, for message diagrams and the stories of failures.
@@ -254,44 +254,13 @@ class Message:
     type: str
     body: str
     cut: bool
+    """Whether the body is truncated."""
     about: bool
+    """Whether the message concerns the violation."""
     process: int | None = None
     ended_ns: int | None = None
     fate: Fate = Fate.UNDER_WAY
     faults: tuple[str, ...] = ()
-
-    def to_json(self) -> MessageDocument:
-        """Returns the message's record in messages.jsonl, without the `scene` field."""
-        return {
-            "source": self.source,
-            "dest": self.dest,
-            "sent_ns": self.sent_ns,
-            "ended_ns": self.ended_ns,
-            "fate": self.fate.value,
-            "faults": list(self.faults),
-            "type": self.type,
-            "body": self.body,
-            "cut": self.cut,
-            "about": self.about,
-            "process": self.process,
-        }
-
-    @classmethod
-    def of(cls, raw: MessageDocument) -> Message:
-        """Reverses `to_json`."""
-        return cls(
-            raw["source"],
-            raw["dest"],
-            raw["sent_ns"],
-            raw["type"],
-            raw["body"][:BODY_CHARS_MAX],
-            raw["cut"],
-            raw["about"],
-            raw["process"],
-            raw["ended_ns"],
-            Fate(raw["fate"]),
-            tuple(raw["faults"]),
-        )
 
 
 # The interfaces for observing the network messages of a simulated cluster during a replay.

@@ -26,10 +26,10 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Protocol, TextIO, runtime_checkable
 from urllib.parse import unquote
 
-from splitbrain.harness.basics.json_types import Json
+from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.run_files import MessageLine, MessagesHeader, SceneLine
+from splitbrain.harness.documents.run_files import MessagesHeader, SceneLine
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.traffic.messages import BODY_CHARS_MAX, NAME_CHARS_MAX, Fate, Message, MessageObserver
 from splitbrain.harness.verdicts.witness import invocations_of
@@ -349,10 +349,10 @@ def stored_lines(kept: Sequence[Kept], why: str = "") -> Iterator[str]:
             }
         )
         for message in one.messages:
-            yield _line({"scene": number, **message.to_json()})
+            yield _line({"scene": number, **reading.fields_of(message)})
 
 
-def _line(value: MessagesHeader | SceneLine | MessageLine) -> str:
+def _line(value: MessagesHeader | SceneLine | JsonObject) -> str:
     # Escaped to ASCII, so that a lone surrogate in a body cannot break the file.
     return json.dumps(value) + "\n"
 
@@ -398,10 +398,11 @@ class Heard:
             place = f"{_FILE}:{number}"
             record = reading.parse(dict[str, Json], line, _FILE, line=number)
             if "source" in record:
-                message = reading.validate(MessageLine, record, place)
-                if message["scene"] not in by_scene:
+                message, in_scene = reading.validate(Message, record, place), record.get("scene")
+                if not isinstance(in_scene, int) or in_scene not in by_scene:
                     raise reading.UnreadableDocument(f"{place}: no earlier line describes the message's scene")
-                by_scene[message["scene"]].append(Message.of(message))
+                message.body = message.body[:BODY_CHARS_MAX]
+                by_scene[in_scene].append(message)
             else:
                 scene = reading.validate(SceneLine, record, place)
                 key = None if scene["key"] is None else str(scene["key"])

@@ -11,6 +11,9 @@ from pathlib import Path
 
 _MANUAL = Path(__file__).parents[2] / "docs"
 
+ATTRIBUTES = "\nAttributes:"
+
+_ATTRIBUTE = re.compile(r"^ {4}(\w+): (.*(?:\n {8}.*)*)", re.MULTILINE)
 _TABLE = re.compile(r"^\| (?:field|setting) \|.*\n((?:\|.*\n)+)", re.MULTILINE)
 _LINK = re.compile(r"\[([^\]`]+|`[^`]+`)\]\([^)]+\)")
 _NAME = re.compile(r"`(\w+)`")
@@ -28,7 +31,9 @@ def from_docstrings(kind: type, names: Collection[str]) -> dict[str, str]:
         if base.__module__.startswith("splitbrain."):
             texts |= from_docstrings(base, names)
     own = _attribute_docstrings(kind.__module__).get(kind.__name__, {})
-    prose, *items = map(unwrapped, inspect.cleandoc(kind.__doc__ or "").split("\n- "))
+    general, _, attributes = inspect.cleandoc(kind.__doc__ or "").partition(ATTRIBUTES)
+    prose, *items = map(unwrapped, general.split("\n- "))
+    texts |= {name: unwrapped(text) for name, text in _ATTRIBUTE.findall(attributes)}
     sentences = [sentence for text in (prose, *own.values()) for sentence in _SENTENCE_END.split(text)]
     for name in names:
         if mentions := [sentence for sentence in sentences if f"`{name}`" in sentence]:

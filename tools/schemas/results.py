@@ -1,7 +1,9 @@
 """The schemas of the documents that splitbrain prints and stores."""
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Annotated, Any
+
+from pydantic import GetPydanticSchema
 
 from splitbrain.harness.basics import invocation
 from splitbrain.harness.documents import campaign, campaign_record, commands, comparison, gate, run, run_files
@@ -9,10 +11,23 @@ from splitbrain.harness.failures.record import ExplainDocument, Explanation, Fai
 from splitbrain.harness.gate.recheck import RememberedFailure
 from splitbrain.harness.history import faults
 from splitbrain.harness.plans.inputs import Inputs
+from splitbrain.harness.replay.differences import TraceComparison
+from splitbrain.harness.replay.export import Export
+from splitbrain.harness.replay.snapshots import Moment
 from splitbrain.harness.search.record import Call, StoredEssential
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.selftest.published import PublishedBug
+from splitbrain.harness.timeline.entries import Entry
+from splitbrain.harness.timeline.logs import DiskCall
+from splitbrain.harness.traffic.messages import Message
 from tools.schemas.translation import Schema, Translator
+
+
+def _with(kind: type, number: str) -> Any:
+    """Describes the fields of a class, and an integer that its writer adds."""
+    added = {"properties": {number: {"type": "integer"}}, "required": [number]}
+    return Annotated[kind, GetPydanticSchema(get_pydantic_json_schema=lambda own, of: {"allOf": [of(own), added]})]
+
 
 PRINTED: Mapping[str, Any] = {
     "bugs": list[PublishedBug],
@@ -24,14 +39,19 @@ PRINTED: Mapping[str, Any] = {
     "docs": commands.ManualPageDocument | commands.ManualSearchDocument,
     "doctor": commands.DoctorDocument,
     "explain": ExplainDocument,
-    "export": commands.ExportDocument,
+    "export": _with(Export, "exit_code"),
     "findings": campaign.FindingsDocument,
     "gate": gate.GateDocument,
     "lint": commands.LintDocument,
     "list": commands.PluginNamesDocument | commands.PluginDocument | commands.PlantedBugsDocument,
     "logs": commands.LogsDocument,
     "maelstrom test": run.RunDocument | commands.SeriesDocument,
-    "replay": (commands.ReplayDocument | commands.SnapshotDocument | commands.ExecDocument | commands.TraceDocument),
+    "replay": (
+        commands.ReplayDocument
+        | _with(Moment, "exit_code")
+        | commands.ExecDocument
+        | _with(TraceComparison, "exit_code")
+    ),
     "run": run.RunDocument,
     "selftest": commands.SelftestDocument,
     "shrink": commands.ShrinkDocument,
@@ -44,9 +64,9 @@ STORED: Mapping[str, Any] = {
     "campaign-line": campaign_record.RecordLine[Call, Run, StoredEssential],
     "cores-line": run_files.CoreLine,
     "statements-line": run_files.StatementsLine,
-    "disk-calls-line": run_files.DiskCallsHeader | run_files.DiskCallLine,
+    "disk-calls-line": run_files.DiskCallsHeader | DiskCall,
     "epoch": run_files.EpochDocument,
-    "exchanges-line": run_files.ExchangesHeader | run_files.ExchangeLine,
+    "exchanges-line": run_files.ExchangesHeader | Entry,
     "explanation": Explanation,
     "export-manifest": run_files.ExportManifest,
     "failure-rate": FailureRate,
@@ -55,7 +75,7 @@ STORED: Mapping[str, Any] = {
     "gate-failure": RememberedFailure,
     "inputs": Inputs,
     "maelstrom-messages": run_files.NetworkSummary,
-    "messages-line": run_files.MessagesHeader | run_files.SceneLine | run_files.MessageLine,
+    "messages-line": run_files.MessagesHeader | run_files.SceneLine | _with(Message, "scene"),
     "origin": invocation.OriginDocument,
     "scenario": run_files.ScenarioResult,
     "simulation": run_files.SimulationDocument,

@@ -1,6 +1,8 @@
 """Makes Pydantic generate JSON Schemas with descriptions, in draft 7, which editors support best."""
 
+import inspect
 import json
+import pkgutil
 from collections.abc import Callable, Collection
 from typing import Any
 
@@ -78,7 +80,7 @@ class Translator(GenerateJsonSchema):
         return described(schema, self.summary(kind))
 
     def summary(self, kind: type) -> str:
-        return descriptions.unwrapped(kind.__doc__ or "")
+        return descriptions.unwrapped(inspect.cleandoc(kind.__doc__ or "").partition(descriptions.ATTRIBUTES)[0])
 
     def field_texts(self, kind: type, names: Collection[str]) -> dict[str, str]:
         return descriptions.from_docstrings(kind, names)
@@ -89,6 +91,8 @@ class Translator(GenerateJsonSchema):
         """Pydantic leaves a limit that follows a validator under its own name, such as `ge`."""
         words = self.ValidationsMapping.numeric
         generated = super().generate_inner(schema)
+        if kind := generated.get("$declared_by"):
+            return self.schema(pkgutil.resolve_name(f"splitbrain.harness.{kind}"))
         return {words.get(word, word): rule for word, rule in generated.items()}
 
     def model_schema(self, schema: core_schema.ModelSchema) -> Schema:

@@ -18,17 +18,21 @@ STORED = ROOT / "tests" / "stored"
 
 SCHEMA_OF_FILE = {
     "campaign.jsonl": "campaign-line",
+    "comparison.json": "compare",
     "disk-calls.jsonl": "disk-calls-line",
     "epoch.json": "epoch",
     "exchanges.jsonl": "exchanges-line",
+    "explanation.json": "explanation",
     "export.json": "export-manifest",
     "failure-rate.json": "failure-rate",
+    "failures.json": "failures",
     "faults.jsonl": "faults-line",
     "gates/*.json": "gate",
     "gates/failures/*.json": "gate-failure",
     "inputs.json": "inputs",
     "messages.jsonl": "messages-line",
     "origin.json": "origin",
+    "pytest.json": "scenario",
     "simulation.json": "simulation",
     "statements.jsonl": "statements-line",
     "verdict.json": "run",
@@ -38,7 +42,7 @@ SCHEMA_OF_FILE = {
 def files_in(folder: Path) -> Iterator[tuple[PurePath, bytes]]:
     for file in folder.rglob("*.json*"):
         yield file, file.read_bytes()
-    for file in folder.glob("*.zip"):
+    for file in folder.rglob("*.zip"):
         with zipfile.ZipFile(file) as archive:
             yield from ((file / name, archive.read(name)) for name in archive.namelist())
 
@@ -57,6 +61,13 @@ def check_stored(folder: Path) -> set[str]:
 @pytest.mark.parametrize("release", sorted(folder.name for folder in STORED.iterdir() if folder.is_dir()))
 def test_what_a_release_has_stored_is_valid(release: str) -> None:
     assert check_stored(STORED / release) >= {"run", "faults-line"}
+
+
+def test_every_stored_json_file_has_a_schema() -> None:
+    releases = (folder for folder in STORED.iterdir() if folder.is_dir())
+    files = [file for folder in releases for file, _ in files_in(folder) if file.suffix in (".json", ".jsonl")]
+    assert files
+    assert not [file for file in files if not any(map(file.match, SCHEMA_OF_FILE))]
 
 
 def test_every_command_with_json_has_a_schema() -> None:

@@ -19,6 +19,7 @@ from splitbrain.harness.timeline import exchanges
 from splitbrain.harness.traffic.recording import Heard
 from tests.harness.cli.conftest import ROOT, Splitbrain
 from tests.harness.documents.declared import assert_declared
+from tests.harness.documents.validation import defect
 
 STORED = ROOT / "tests" / "stored"
 SAMPLES = [*sorted(STORED.rglob("verdict.json")), *sorted(STORED.rglob("*.zip"))]
@@ -62,12 +63,10 @@ def test_fresh_files_have_only_declared_fields(failed: RunFolder, tmp_path: Path
     for file, kind in (
         (failed.faults, FaultDocument),
         (failed.path / "epoch.json", run_files.EpochDocument),
-        (failed.messages, run_files.MessagesHeader | run_files.SceneLine | run_files.MessageLine),
-        (failed.exchanges, run_files.ExchangesHeader | run_files.ExchangeLine),
     ):
         assert_declared(list[kind], [json.loads(line) for line in file.read_bytes().splitlines()])
     exported = Splitbrain(tmp_path).json("export", str(failed.path))
-    assert_declared(commands.ExportDocument, exported)
+    assert not defect("export", exported)
     with zipfile.ZipFile(tmp_path / exported["file"]) as archive:
         assert_declared(run_files.ExportManifest, json.loads(archive.read("export.json")))
 
@@ -77,7 +76,6 @@ OUTPUTS = {
     "check --model cas-register --lenient": commands.CheckDocument,
     "logs": commands.LogsDocument,
     "replay": commands.ReplayDocument,
-    "replay --until 1s": commands.SnapshotDocument,
 }
 
 
@@ -85,6 +83,12 @@ OUTPUTS = {
 @pytest.mark.parametrize("command", OUTPUTS)
 def test_fresh_output_has_only_declared_fields(failed: RunFolder, tmp_path: Path, command: str) -> None:
     assert_declared(OUTPUTS[command], Splitbrain(tmp_path).json(*command.split(), str(failed.path)))
+
+
+@pytest.mark.system
+def test_a_snapshot_has_the_fields_of_its_schema(failed: RunFolder, tmp_path: Path) -> None:
+    snapshot = Splitbrain(tmp_path).json("replay", "--until", "1s", str(failed.path))
+    assert snapshot["last"] and not defect("replay", snapshot)
 
 
 @pytest.mark.parametrize(

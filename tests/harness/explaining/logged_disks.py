@@ -6,6 +6,7 @@ import io
 import json
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -93,7 +94,7 @@ def message(at_s: float, route: str, text: str, reply: str = "ok", **fields: Any
     """Returns an exchange that went well, unless `fields` say otherwise."""
     (node, peer), time_ns = route.split(), ns(at_s)
     usual = {"plain_text": text, "plain_reply": reply, "arrived_ns": time_ns + 1000, "answered_ns": time_ns + 2000}
-    return Entry(time_ns, "exchange", node, "", text, peer, reply)._replace(**usual | fields)
+    return replace(Entry(time_ns, "exchange", node, "", text, peer, reply), **usual | fields)
 
 
 def late(at_s: float, route: str, text: str, arrived_s: float, **fields: Any) -> Entry:

@@ -106,7 +106,7 @@ def test_a_signal_is_told_when_it_is_sent(tmp_path: Path) -> None:
 
 
 def test_an_old_reply_that_arrives_during_the_wrong_read_is_told(tmp_path: Path) -> None:
-    heartbeat = late(17, "n1 n2", '{"type":"appended","term":1}', 20.005)._replace(reply="", plain_reply="")
+    heartbeat = replace(late(17, "n1 n2", '{"type":"appended","term":1}', 20.005), reply="", plain_reply="")
     steps = text(told(tmp_path, stale("n2"), messages=[heartbeat, message(20.001, "n2 n1", "append", **UNDELIVERED)]))
     assert "n2 only now gets `{type: appended, term: 1}`, sent by n1 at 17.000 s." in steps
     assert "without" not in steps.splitlines()[-1]

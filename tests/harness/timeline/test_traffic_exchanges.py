@@ -69,9 +69,19 @@ def test_a_request_is_paired_with_its_reply_even_if_either_takes_several_writes(
     wire.send(14, 1, end=True)
     assert wire.entries() == [
         Entry(
-            10 * MS, "exchange", "api", "port 80 #1", "GET / HTTP/1.1", "db", "200↵ok", "answered in 5.0 ms"
-        )._replace(
-            plain_text="GET /", plain_reply="200 ok", arrived_ns=12 * MS, answered_ns=15 * MS, replied_ns=14 * MS
+            10 * MS,
+            "exchange",
+            "api",
+            "port 80 #1",
+            "GET / HTTP/1.1",
+            "db",
+            "200↵ok",
+            "answered in 5.0 ms",
+            plain_text="GET /",
+            plain_reply="200 ok",
+            arrived_ns=12 * MS,
+            answered_ns=15 * MS,
+            replied_ns=14 * MS,
         )
     ]
 

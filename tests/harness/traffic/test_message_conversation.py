@@ -5,8 +5,8 @@ from typing import Any
 
 from message_scenes import tap
 
-from splitbrain.harness.traffic.messages import BODY_CHARS_MAX, Message
-from splitbrain.harness.traffic.recording import stored_lines
+from splitbrain.harness.traffic.messages import BODY_CHARS_MAX
+from splitbrain.harness.traffic.recording import Heard, stored_lines
 
 HOSTILE = "</script><script>alert(1)</script>\x00\u202e\ud800\n"
 
@@ -16,7 +16,7 @@ def test_a_hostile_body_is_bounded_and_cannot_break_the_file() -> None:
     taken.sent("n1", "n2", {"type": HOSTILE, "key": 18, "value": "x" * 1_000_000 + HOSTILE}, 1_000_000_000)
     text = "".join(stored_lines(taken.kept()))
     assert len(text) < 3 * BODY_CHARS_MAX and text.isascii() and text.count("\n") == 3
-    one = Message.of(json.loads(text.splitlines()[2]))
+    [[one]] = (conversation.messages for conversation in Heard.read(text.splitlines()).conversations.values())
     assert one.type == HOSTILE and len(one.body) == BODY_CHARS_MAX and one.cut
 
 
