@@ -450,7 +450,7 @@ def missing_failovers(document: CampaignDocument) -> dict[str, str]:
         account = document.get("experiments", {}).get(target)
         lacking = account["why_untried"].get(Outcome.NO_FAILOVER, 0) if account else 0
         if sentence := profile.get("no_failover"):
-            sentences[target] = sentence
+            sentences[target] = str(sentence)
         elif lacking and not profile.get("failover_ending"):
             sentences[target] = (
                 f"the primary never changed in the runs of {lacking:,} combinations that need a failover"

@@ -1,8 +1,8 @@
 """The output of `campaign --json` and `findings --json`."""
 
-from typing import Literal, NotRequired, TypedDict
+from typing import Annotated, Literal, NotRequired, TypedDict
 
-from splitbrain.harness.basics.json_types import VerdictName
+from splitbrain.harness.basics.json_types import JsonObject, VerdictName, declared_by
 from splitbrain.harness.documents.commands import VerifyDocument
 from splitbrain.harness.documents.comparison import HighestLoads
 from splitbrain.harness.documents.run import Finding, RefusedClientsDocument, Seen
@@ -17,75 +17,7 @@ class NeverHit(TypedDict):
     location: str
 
 
-# What a campaign has measured and tried of one target: `profiles` and `experiments` of `campaign --json`.
-
-
-class DependencyDocument(TypedDict):
-    """The calls from one role to another."""
-
-    caller: str
-    callee: str
-    timeout_s: float | None
-    is_unbounded: bool
-    """Whether a caller waited without a timeout."""
-    is_guess: bool
-    """Whether `timeout_s` may be another timer."""
-    calls: int
-    is_quiet: NotRequired[bool]
-    """Whether the caller was seen to send no request during the load."""
-
-
-class ServiceDocument(TypedDict):
-    """The nodes of one role. No fault affects them if `is_spared`, and the clients call them if `is_entry`."""
-
-    role: str
-    nodes: int
-    is_spared: bool
-    is_entry: bool
-
-
-class ProfileDocument(TypedDict):
-    """The measurements of a target. Null means not measured."""
-
-    first_seed: int
-    dependencies: list[DependencyDocument]
-    groups: list[list[str]] | None
-    syncing: list[str] | None
-    renaming: list[str]
-    timers_s: list[float]
-    latency_s: float | None
-    run_cost_s: float | None
-    failover_s: float | None
-    failover_ending: NotRequired[str | None]
-    """How the wait for a failover ended: `failover` or `time-up`, or by the clients' writes, `resumed` or `served`."""
-    no_failover: NotRequired[str]
-    """A sentence that says so if no other node took over, or if that could not be confirmed."""
-    restart_s: float | None
-    load_s: float | None
-    large_values: list[str]
-    padded_values: NotRequired[list[str]]
-    """The workloads that work with values of a few hundred bytes, but not with large ones."""
-    services: list[ServiceDocument]
-    commands: list[str]
-    costs: dict[str, float] | None
-    start_s: float | None
-    start_calls: int
-    reads_wall_clock: NotRequired[bool]
-    """False if no node was seen to read its wall clock. Real programs always count as reading it."""
-    pending: NotRequired[list[str]]
-    """The first runs that did not end, and with which the next invocation begins."""
-    admitted_clients: NotRequired[int | None]
-    """The clients that one node answers at a time, if it was seen to shut others out."""
-    served_rate: NotRequired[float | None]
-    """The requests a second that the system has served, or that its latency allows. It may serve more."""
-    drain_rate: NotRequired[float | None]
-    """The accepted writes a second that become visible after a load, if they were seen to queue up."""
-    reusing_nodes: NotRequired[int]
-    """The number of nodes with which most runs begin with reused disks because a trial has succeeded, or 0."""
-    lines: list[str]
-    """The measurements as sentences."""
-    notes: list[str]
-    """What deserves attention even if no claim is violated."""
+# What a campaign has tried of one target: `experiments` of `campaign --json`.
 
 
 class PlaceDocument(TypedDict):
@@ -592,7 +524,7 @@ class CampaignDocument(RunCounts):
     amplification: list[Amplification]
     isolation: list[IsolationRow]
     situations: list[SituationRow]
-    profiles: NotRequired[dict[str, ProfileDocument]]
+    profiles: NotRequired[dict[str, Annotated[JsonObject, declared_by("search.profile.StoredProfile")]]]
     essentials: NotRequired[list[EssentialDocument]]
     """Present for `splitbrain test`. One that is not done prevents a pass."""
     fixes: NotRequired[list[VerifyDocument]]

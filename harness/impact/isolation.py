@@ -16,6 +16,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 from splitbrain.harness import native
 from splitbrain.harness.basics.errors import HistoryError
+from splitbrain.harness.basics.json_types import Json, JsonObject, required_except
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument, Result
 from splitbrain.harness.contracts.target import Target
@@ -26,7 +27,6 @@ from splitbrain.harness.history.operation import Type
 from splitbrain.harness.verdicts.models import LADDER, TRANSACTIONAL
 
 if TYPE_CHECKING:
-    from splitbrain.harness.basics.json_types import Json, JsonObject
     from splitbrain.harness.history.operation import Operation
     from splitbrain.harness.impact.measuring import Facts
     from splitbrain.harness.impact.models import Ladder
@@ -136,6 +136,8 @@ def requested_by(target: Target) -> str | None:
 
 class NamedReading(Reading):  # type: ignore[explicit-any]
     """The isolation that was observed at the level which the clients requested."""
+
+    model_config = ConfigDict(json_schema_extra=required_except("phenomena"))
 
     model: str | None
     """The strongest model that is not refuted. Null if there is none, or too little evidence."""

@@ -7,7 +7,9 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.basics.json_types import Json, JsonObject
+from pydantic import ConfigDict
+
+from splitbrain.harness.basics.json_types import Json, JsonObject, required_except
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument, Loss, Result
 from splitbrain.harness.contracts.target import detached_nodes
@@ -146,6 +148,10 @@ class Facts:
 
 class RunImpact(Impact):  # type: ignore[explicit-any]  # in Pydantic's base class
     """The figures of a run with their evidence, by `outage`, `lost_writes`, `replicas_agree` or the name of a model."""
+
+    model_config = ConfigDict(
+        json_schema_extra=required_except("outage_share", "refused_clients", "loss_duration_s", "rival_primaries")
+    )
 
     proofs: dict[str, AnomalyDocument]
     doubts: dict[str, str]

@@ -4,16 +4,15 @@ from collections import defaultdict
 from collections.abc import Iterable
 from itertools import pairwise
 from math import inf
-from typing import Annotated, cast
+from typing import Annotated
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from splitbrain.harness.basics.json_types import Json
+from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.client import is_unanswered
 from splitbrain.harness.contracts.system import ALL_FAULTS, System
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.campaign import ProfileDocument
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.faults import fault_spans, phase_marks
 from splitbrain.harness.history.history import History
@@ -183,9 +182,9 @@ class Profile(_Stored):
             return self.failover_ending not in (None, Ending.SERVED)
         return not failovers
 
-    def to_json(self) -> ProfileDocument:
+    def to_json(self) -> JsonObject:
         """Returns the profile as it is stored, with the sentences that describe it in `lines` and `notes`."""
-        return cast("ProfileDocument", self.model_dump(mode="json") | {"lines": self.lines(), "notes": self.notes()})
+        return self.model_dump(mode="json") | {"lines": self.lines(), "notes": self.notes()}
 
     @classmethod
     def from_json(cls, raw: Json) -> Profile | None:
@@ -233,6 +232,15 @@ class Profile(_Stored):
             for one in self.dependencies
             if one.is_unbounded
         ]
+
+
+class StoredProfile(Profile):
+    """The measurements of a target. Null means not measured."""
+
+    sentences: list[str] = Field(alias="lines")
+    """The measurements as sentences."""
+    remarks: list[str] = Field(alias="notes")
+    """What deserves attention even if no claim is violated."""
 
 
 def _roles(roles: tuple[str, ...]) -> str:

@@ -43,7 +43,7 @@ class Translator(GenerateJsonSchema):
     """The translator for one file. It collects the definitions to which its schemas refer."""
 
     def __init__(self) -> None:
-        super().__init__(by_alias=False, ref_template="#/definitions/{model}")
+        super().__init__(ref_template="#/definitions/{model}")
 
     @classmethod
     def file_of(cls, title: str, annotation: Any) -> Schema:

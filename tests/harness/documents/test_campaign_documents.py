@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.campaign import CampaignDocument, ProfileDocument
+from splitbrain.harness.documents.campaign import CampaignDocument
 from splitbrain.harness.documents.campaign_record import CHARS_MAX, RecordLine
 from splitbrain.harness.history.events import Property
 from splitbrain.harness.impact.figures import Impact
@@ -16,7 +16,7 @@ from splitbrain.harness.impact.isolation import Reading
 from splitbrain.harness.impact.overload import Ratio
 from splitbrain.harness.search.costs import USUAL
 from splitbrain.harness.search.overload import TippingPoint
-from splitbrain.harness.search.profile import Profile
+from splitbrain.harness.search.profile import Profile, StoredProfile
 from splitbrain.harness.search.record import FIRST_RUNS, Call, NamedFault, Record
 from splitbrain.harness.search.recorded_run import Exits, Run
 from splitbrain.harness.search.situations import Circumstances
@@ -120,7 +120,8 @@ def test_the_parts_that_only_some_systems_have_are_declared() -> None:
 
 def test_the_profile_of_an_application_is_declared() -> None:
     measured = random_system(4, seed=1)["profiles"]["raft"]
-    assert_declared(ProfileDocument, Profile(**measured, costs=USUAL, groups=[["db"]]).to_json())
+    profile = Profile(**measured, costs=USUAL, groups=[["db"]])
+    assert StoredProfile.model_validate(profile.to_json(), extra="forbid").sentences == profile.lines()
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import pytest
 
 from splitbrain.harness.history import operation
 from splitbrain.harness.replay.supervisor_logs import DiskQuery, disk_calls_in
+from splitbrain.harness.timeline.logs import Mark
 from splitbrain.harness.timeline.values import Sought, ValueSearch
 from tests.harness.explaining.logged_disks import Disk
 from tests.support.histories import ns
@@ -48,7 +49,7 @@ def test_a_payload_is_marked_by_the_write_that_completes_it() -> None:
     log = Disk().write(b"head" + payload[:200]).write(payload[200:]).write(b"\n").at(1).lose(250).log
     query = DiskQuery(ns(2), [Sought("4", "57", 0)], payload_size=300)
     recorded = disk_calls_in(io.BytesIO(log + b'{"ns": 1'), 0, query)
-    assert [call.values for call in recorded.calls] == [(), (("4=57", 4, 300),), (), ()]
+    assert [call.values for call in recorded.calls] == [(), (Mark("4=57", 4, 300),), (), ()]
 
 
 def test_no_value_counts_as_sought_if_bytes_are_missing() -> None:
