@@ -1,11 +1,11 @@
-"""`--ray`: campaigns and gates on a cluster of two workers, which give what they give on one machine."""
+"""`--ray`: commands on a cluster of two workers, which give what they give on one machine."""
 
 import json
 import os
 import signal
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -97,3 +97,49 @@ def test_a_gate_decides_its_claims_there(splitbrain: Any, cluster: RayCluster) -
     assert running.returncode == 0, printed + messages
     [case] = json.loads(printed)["cases"]
     assert (case["verdict"], case["runs"]) == ("pass", 2)
+
+
+def there_and_here(splitbrain: Any, cluster: RayCluster, words: Sequence[str], here: Sequence[str] = ()) -> list[Any]:
+    """Returns what a command prints with `--json` on the cluster, and on this machine with the words `here`."""
+    with begun(splitbrain, cluster, *words, "--json") as running:
+        until(lambda: running.poll() is not None or cluster.processes("ray::run"))
+        assert running.poll() is None, running.communicate()
+        printed, messages = running.communicate(timeout=WAIT_S)
+    assert printed, messages
+    alone = splitbrain(*(here or words), "--json", "--jobs", "2")
+    assert running.returncode == alone.returncode, messages
+    return [json.loads(printed), json.loads(alone.stdout)]
+
+
+def without(document: Any, *names: str) -> Any:
+    """Returns a document without the fields of some names, at any depth."""
+    if isinstance(document, dict):
+        return {name: without(value, *names) for name, value in document.items() if name not in names}
+    return [without(item, *names) for item in document] if isinstance(document, list) else document
+
+
+def test_a_selftest_has_the_same_results(splitbrain: Any, cluster: RayCluster) -> None:
+    words = ("selftest", "async-replica", "--bug", "keeps-its-tail", "--clean-seeds", "1")
+    there, here = there_and_here(splitbrain, cluster, words)
+    assert without(there, "wall_s") == without(here, "wall_s")
+    assert (there["verdict"], there["bugs"][0]["found"]) == ("pass", 1) and there["stores"]
+
+
+def test_a_failure_has_the_same_explanation(splitbrain: Any, cluster: RayCluster) -> None:
+    plan = (
+        "async-replica",
+        "--nodes",
+        "3",
+        "--time",
+        "1s",
+        "--settle",
+        "0s",
+        "--seed",
+        "1",
+        "--expect",
+        "linearizable",
+    )
+    first, second = (json.loads(splitbrain("run", *plan, "--json").stdout)["run"] for _ in range(2))
+    there, here = there_and_here(splitbrain, cluster, ("explain", first), ("explain", second))
+    assert without(there, "report", "finding") == without(here, "report", "finding")
+    assert there["is_complete"] and there["runs"] > 0
