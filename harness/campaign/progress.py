@@ -19,7 +19,7 @@ from splitbrain.harness.campaign import tables
 from splitbrain.harness.campaign.coverage import one_line
 from splitbrain.harness.campaign.isolation import ISOLATION_HEADINGS, SURVEY_SCHEDULE, isolation_table, tables_by_target
 from splitbrain.harness.campaign.results import Finding, findings
-from splitbrain.harness.campaign.runner import Runner
+from splitbrain.harness.campaign.runner import Invocation
 from splitbrain.harness.campaign.situations import NOT_MEASURED, Cell, situation_table
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import stored_finding
@@ -116,7 +116,7 @@ class CampaignProgress(Ticker):
         self._runs_max = runs_max
         self._budget_s = budget_s
         self._began = time.monotonic()
-        self._runner: Runner | None = None
+        self._runner: Invocation | None = None
         self._measuring_expected = 0
         self._share = 0.0
         self._searched = 0
@@ -125,7 +125,7 @@ class CampaignProgress(Ticker):
         self._missing = FIRST_RUNS.text
         self.reducing = Reducing()
 
-    def follow(self, runner: Runner, measuring_expected: int) -> None:
+    def follow(self, runner: Invocation, measuring_expected: int) -> None:
         """Also counts a runner's CPU budget and its measuring runs, of which about `measuring_expected` are due."""
         self._runner, self._measuring_expected = runner, measuring_expected
 

@@ -13,11 +13,11 @@ from typing import Protocol, cast
 from splitbrain.harness.basics.errors import HarnessError, UsageError, explaining
 from splitbrain.harness.basics.process import Cost
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch import runner as batch
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import JudgedRun, KnownFailure
 from splitbrain.harness.batch.judged_run import Job, Keep, Observe
 from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
+from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.campaign.isolation import Level, Survey
 from splitbrain.harness.campaign.recording import MEASURING, KeepProofs, RunLog, effects_of, study
 from splitbrain.harness.campaign.results import LAST_FAILURE, findings, undecided_faults
@@ -113,7 +113,7 @@ def running(
     Unless the block raises an exception, each failure is then reduced, of which `follow` is told.
     """
     budget = Budget(settings.budget_s, settings.cpu_budget_s)
-    with batch.Runner(settings.pool(settings.workers), settings.runs_root, budget) as runner:
+    with Runner(settings.pool(settings.workers), settings.runs_root, budget) as runner:
         invocation = Invocation(menus, recorder, settings, runner)
         runner.watch = lambda jobs: watch(invocation.ended, [job.plan for job in jobs])
         yield invocation
@@ -136,9 +136,7 @@ class Invocation:
     `ERRORS_MAX` consecutive harness failures, and `RecordingError` if the record cannot be written.
     """
 
-    def __init__(
-        self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, runner: batch.Runner
-    ) -> None:
+    def __init__(self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, runner: Runner) -> None:
         self._menus = menus
         self._settings = settings
         self._runner = runner
@@ -410,9 +408,6 @@ class Invocation:
         has_never_started = self._errors == len(self.ended) and culprit == NEVER_STARTED
         if self._errors >= (_FAILED_STARTS_MAX if has_never_started else ERRORS_MAX):
             raise HarnessError(f"{culprit} in {self._errors} runs in a row; last error: {details}")
-
-
-Runner = Invocation
 
 
 def _after_quiet(plan: Plan, recovery_s: float) -> float:

@@ -13,6 +13,7 @@ import pytest
 from waiting import until
 
 from tests.harness.cli.ray_cluster import RayCluster, ray_cluster, runs, without_times
+from tests.harness.cli.test_explain_and_verify import PLAN
 
 FORGETFUL = ("campaign", "crdt", "--bug", "forgets-removals", "--workload", "cart", "--time", "2s", "--seeds", "6")
 CLAIMS = """
@@ -126,20 +127,8 @@ def test_a_selftest_has_the_same_results(splitbrain: Any, cluster: RayCluster) -
 
 
 def test_a_failure_has_the_same_explanation(splitbrain: Any, cluster: RayCluster) -> None:
-    plan = (
-        "async-replica",
-        "--nodes",
-        "3",
-        "--time",
-        "1s",
-        "--settle",
-        "0s",
-        "--seed",
-        "1",
-        "--expect",
-        "linearizable",
-    )
-    first, second = (json.loads(splitbrain("run", *plan, "--json").stdout)["run"] for _ in range(2))
+    (splitbrain.folder / "plan.yaml").write_text(PLAN.replace("mine:make", "{name: outbox, bug: forgets-queue}"))
+    first, second = (splitbrain.json("run", "--plan", "plan.yaml")["run"] for _ in range(2))
     there, here = there_and_here(splitbrain, cluster, ("explain", first), ("explain", second))
     assert without(there, "report", "finding") == without(here, "report", "finding")
-    assert there["is_complete"] and there["runs"] > 0
+    assert there["is_complete"] and there["needed"] == ["pause-1", "kill-1"]
