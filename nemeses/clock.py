@@ -24,7 +24,7 @@ from typing import Any, ClassVar
 from weakref import WeakKeyDictionary
 
 from splitbrain.harness.basics import options
-from splitbrain.harness.contracts.abilities import CLOCK_RATE, ImitatedClocks, SimulatedClocks
+from splitbrain.harness.contracts.abilities import CLOCK_RATE
 from splitbrain.harness.contracts.cluster import Clocks, Cluster, whole
 from splitbrain.harness.contracts.nemesis import FaultImpact, Source, unless_chosen, unless_scheduled
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
@@ -144,8 +144,8 @@ class Clock(Targeted):
         """Prepares the clocks of real nodes, so that faults begin on time, and on all of their nodes at once."""
         await super().setup(cluster)
         self._steps_ms = _steps_of_clusters.setdefault(whole(cluster), self._steps_ms)
-        clocks: object = cluster.clocks
-        if isinstance(clocks, ImitatedClocks):
+        clocks = cluster.clocks
+        if clocks:
             await asyncio.gather(*map(clocks.prepare, cluster.nodes))
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
@@ -228,8 +228,7 @@ class Clock(Targeted):
         self._strobes[id] = _Strobe(asyncio.create_task(flip(), name=id), flips)
 
 
-async def _drift_all(clocks: object, rates: Mapping[str, int]) -> Injection:
-    assert isinstance(clocks, SimulatedClocks), "a run is refused before it starts on any other cluster"
+async def _drift_all(clocks: Clocks, rates: Mapping[str, int]) -> Injection:
     change = _listed([f"{abs(ppm) / 10_000:g} % too {'fast' if ppm > 0 else 'slow'}" for ppm in rates.values()])
     evidence = {node: await clocks.drift_all(node, ppm) for node, ppm in rates.items()}
     return Injection({"nodes": list(rates), "ppm": rates, "change": change}, evidence)

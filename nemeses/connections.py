@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Any, cast
+from typing import Any
 
 from splitbrain.harness.basics import options, units
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.clusters.agent.fanout import merge_evidence
-from splitbrain.harness.contracts.abilities import CLIENTS, Dependency, Disruption, DisruptsDependencies
+from splitbrain.harness.contracts.abilities import CLIENTS, Dependency, Disruption
 from splitbrain.harness.contracts.cluster import Network
 from splitbrain.harness.contracts.nemesis import CLIENTS_OF, TooFewNodes
 from splitbrain.harness.contracts.system import System
@@ -138,7 +138,7 @@ async def extend_to_clients(
     """Extends a fault between nodes to the clients' connections `links`."""
     if not links:
         return injection
-    evidence = await cast(DisruptsDependencies, network).disrupt(_part_of(fault), links, disruption)
+    evidence = await network.disrupt(_part_of(fault), links, disruption)
     nodes = list(dict.fromkeys(callee for _, callee in links))
     resolved = {**injection.resolved, "nodes": nodes, CLIENTS_OF: ", ".join(nodes)}
     return Injection(resolved, _merged(injection.nodes, evidence))

@@ -12,8 +12,8 @@ from typing import Any, ClassVar
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.contracts import abilities
-from splitbrain.harness.contracts.abilities import CLIENTS, DISRUPTIONS, Disruption, DisruptsDependencies
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.abilities import CLIENTS, DISRUPTIONS, Disruption
+from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.nemesis import CLIENTS_OF, FaultImpact, Source, unless_chosen, unless_scheduled
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection
@@ -173,7 +173,7 @@ class Dependency(OnDependencies):
         }
 
 
-def _network(cluster: Cluster) -> DisruptsDependencies:
-    network: object = cluster.network
-    assert isinstance(network, DisruptsDependencies), "a run is refused before it starts on any other cluster"
+def _network(cluster: Cluster) -> Network:
+    network = cluster.network
+    assert network is not None, "a run is refused before it starts on any other cluster"
     return network

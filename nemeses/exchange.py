@@ -16,9 +16,8 @@ from splitbrain.harness.contracts.abilities import (
     Dependency,
     Intercepted,
     Interception,
-    InterceptsExchanges,
 )
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.nemesis import Block, FaultImpact, Source, unless_chosen, unless_scheduled
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.nemeses import down
@@ -214,7 +213,7 @@ def _resolved(hit: Intercepted, nodes: Sequence[str]) -> dict[str, Any]:
     return {"nodes": [node for node in nodes if node != CLIENTS], **message}
 
 
-def _network(cluster: Cluster) -> InterceptsExchanges:
-    network: object = cluster.network
-    assert isinstance(network, InterceptsExchanges), "a run is refused before it starts on any other cluster"
+def _network(cluster: Cluster) -> Network:
+    network = cluster.network
+    assert network is not None, "a run is refused before it starts on any other cluster"
     return network

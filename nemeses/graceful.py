@@ -9,7 +9,7 @@ from dataclasses import replace
 from splitbrain.harness.basics.errors import NodeError
 from splitbrain.harness.basics.procfs import signal_name
 from splitbrain.harness.contracts.abilities import as_running
-from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, Signals, whole
+from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.system import Command, SystemNode, system_of
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence, Status
@@ -36,7 +36,6 @@ async def stop(
     signal and grace period.
     """
     processes = down.processes(cluster)
-    assert isinstance(processes, Signals), "a run is refused before it starts on a cluster without signals"
 
     async def one(node: SystemNode) -> Evidence:
         sent = number or node.stop_signal
@@ -86,7 +85,7 @@ def _node(cluster: Cluster, target: Target, name: str) -> SystemNode:
 async def ready(cluster: Cluster, target: Target, node: SystemNode) -> None:
     """Waits until a node passes its health check and the target's own check. The caller limits the time."""
     entire = whole(cluster)
-    if node.health and isinstance(entire, RunsCommands):
+    if node.health and entire.runs_programs:
         check = node.health.command
         command = check if isinstance(check, Command) else check(entire.place(node.name))
         while True:

@@ -6,9 +6,9 @@ from contextlib import suppress
 from graphlib import TopologicalSorter
 
 from splitbrain.harness.basics.errors import NodeError
-from splitbrain.harness.contracts.cluster import Cluster, ReportsExits
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import SwitchesVersions, Target
+from splitbrain.harness.contracts.target import Target
 from splitbrain.nemeses import down, graceful
 
 _POLL_S, _FIRST_PAUSE_S = 0.1, 1.0
@@ -39,7 +39,6 @@ class Migrations:
 
     async def _complete(self, cluster: Cluster, node: str) -> None:
         if node not in self._exits_before:
-            assert isinstance(cluster, SwitchesVersions), "a plan with an upgrade gets such a cluster"
             await cluster.switch(node, is_new=True)
             self._exits_before[node] = len(await _statuses(cluster, node))
         pause_s = _FIRST_PAUSE_S
@@ -64,5 +63,4 @@ class Migrations:
 
 
 async def _statuses(cluster: Cluster, node: str) -> list[int | None]:
-    assert isinstance(cluster, ReportsExits), "the node could not have completed on any other cluster"
     return [one.status for one in await cluster.exits() if one.node == node]

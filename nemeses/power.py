@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.basics import options
-from splitbrain.harness.contracts.abilities import SimulatedDisks
 from splitbrain.harness.contracts.aimed_faults import POWER_LOSS
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection
@@ -53,8 +52,8 @@ class Power(Stopping):
 
     async def setup(self, cluster: Cluster) -> None:
         await super().setup(cluster)
-        disks: object = cluster.disks
-        if self.sync_setup and isinstance(disks, SimulatedDisks):
+        disks = cluster.disks
+        if self.sync_setup and disks:
             await disks.sync_all()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
@@ -62,7 +61,7 @@ class Power(Stopping):
         nodes = resolve(fault.draw, cluster.nodes)
         hits = await self.await_event(cluster, fault, nodes)
         down.want(cluster, fault.id, nodes)
-        if self.loses == "all" and isinstance(cluster.disks, SimulatedDisks):
+        if self.loses == "all":
             evidence = await cluster.disks.lose_all_unsynced(nodes)
         else:
             evidence = await cluster.disks.lose_power(nodes)

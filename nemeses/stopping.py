@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.basics import options
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.contracts.abilities import AIMED_FAULTS, EVENTS, TEARING_EVENTS, Aim, SimulatedDisks
+from splitbrain.harness.contracts.abilities import AIMED_FAULTS, EVENTS, TEARING_EVENTS, Aim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import (
     COMMAND,
@@ -122,8 +122,8 @@ class Stopping(Targeted):
         event = fault.draw.get("aim")
         if event is None:
             return Hits()
-        disks: object = cluster.disks
-        assert isinstance(disks, SimulatedDisks), "a run is refused before it starts on any other cluster"
+        disks = cluster.disks
+        assert disks is not None, "a run is refused before it starts on any other cluster"
         random = _random.Random(f"aim/{fault.draw['seed']}")
         patience_s = min(self.interval_s, PATIENCE_S_MAX)
         delays_s = {node: random.choice(SYNC_DELAYS_S) for node in nodes}

@@ -15,7 +15,7 @@ from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.nemesis import IN_ORDER, FaultImpact, Nemesis, Source, TooFewNodes, unless_scheduled
 from splitbrain.harness.contracts.system import system_of
-from splitbrain.harness.contracts.target import RERUN, Successor, SwitchesVersions, Target
+from splitbrain.harness.contracts.target import RERUN, Successor, Target
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.verdicts.rule import REMAINING
 from splitbrain.nemeses import down, graceful
@@ -114,7 +114,7 @@ class Upgrade(Nemesis):
             stopped = (await down.processes(cluster).kill([node]))[node]
         if stopped.status is Status.INDETERMINATE:
             return Injection(resolved, {node: stopped})
-        await _switching(cluster).switch(node, is_new=is_new)
+        await cluster.switch(node, is_new=is_new)
         (self._upgraded.add if is_new else self._upgraded.remove)(node)
         self._reached.add(node)
         resolved[REMAINING] = [other for other in self._changing(cluster.nodes) if other not in self._reached]
@@ -139,9 +139,3 @@ class Upgrade(Nemesis):
 
     def _version_of(self, node: str) -> Target:
         return self._successor.target if node in self._upgraded else self._target
-
-
-def _switching(cluster: Cluster) -> SwitchesVersions:
-    found: object = whole(cluster)
-    assert isinstance(found, SwitchesVersions), "a plan with this nemesis gets such a cluster"
-    return found

@@ -11,7 +11,7 @@ from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, flag, number
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
-from splitbrain.harness.contracts.cluster import Cluster, Connection, GuessesLeader
+from splitbrain.harness.contracts.cluster import Cluster, Connection
 from splitbrain.harness.contracts.system import LineService
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.workload import Workload
@@ -322,7 +322,7 @@ class Maelstrom(Target):
 
         Maelstrom's protocol has no request that asks for the leader.
         """
-        if isinstance(cluster, GuessesLeader) and (leader := cluster.likely_leader()):
+        if leader := cluster.likely_leader():
             await asyncio.sleep(ANSWER_S)
             return [leader]
         return await busiest_sender(cluster)

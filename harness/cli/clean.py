@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.basics import invocation, plugins
 from splitbrain.harness.basics.errors import HarnessError, UsageError
-from splitbrain.harness.contracts.cluster import Cluster, HasKinds
+from splitbrain.harness.contracts.cluster import Cluster, load_cluster
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.gate import GateDocument
 from splitbrain.harness.documents.run import RunDocument
@@ -211,7 +211,7 @@ def run_clean(
     if machines:
         removed = dict(plugins.load("clusters", "ssh").clean_hosts(machines))
     else:
-        removed = {name: _sweep(plugins.load("clusters", name)) for name in plugins.names("clusters")}
+        removed = {name: _sweep(load_cluster(name)) for name in plugins.names("clusters")}
     if cache:
         removed["cache"] = _empty_cache()
     if as_json:
@@ -274,5 +274,4 @@ def _empty_cache() -> list[str]:
 
 
 def _sweep(cluster: type[Cluster]) -> list[str]:
-    kinds = cluster.kinds().values() if isinstance(cluster, HasKinds) else ()
-    return [thing for each in (cluster, *kinds) for thing in each.sweep()]
+    return [thing for each in (cluster, *cluster.kinds().values()) for thing in each.sweep()]

@@ -10,7 +10,7 @@ from splitbrain.harness.basics.errors import ClusterError, SplitbrainError
 from splitbrain.harness.cli.linux import platform_note
 from splitbrain.harness.cli.plan_options import machines_from
 from splitbrain.harness.clusters.programs import supervisor
-from splitbrain.harness.contracts.cluster import CAPABILITIES, HasKinds
+from splitbrain.harness.contracts.cluster import CAPABILITIES, Cluster, load_cluster
 from splitbrain.harness.documents import run_directory
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo
@@ -38,11 +38,11 @@ def examine() -> Mapping[str, Mapping[str, str | None]]:
     found: dict[str, Mapping[str, str | None]] = {}
     for name in plugins.names("clusters"):
         try:
-            cluster = plugins.load("clusters", name)
+            cluster = load_cluster(name)
         except SplitbrainError as problem:
             found[name] = dict.fromkeys(POWERS, str(problem))
             continue
-        kinds = cluster.kinds() if isinstance(cluster, HasKinds) else {}
+        kinds = cluster.kinds()
         found |= {name: _probe(cluster)} | {f"{name}, {kind}": _probe(each) for kind, each in kinds.items()}
         if name == "sim" and (programs := found.get("sim, programs")):
             obstacle = programs["available"] or _containers().obstacle
@@ -92,12 +92,12 @@ def _containers() -> _Containers:
         return _Containers(str(problem))
 
 
-def _probe(cluster: Any) -> dict[str, str | None]:
+def _probe(cluster: type[Cluster]) -> dict[str, str | None]:
     try:
         given = cluster.probe()
     except SplitbrainError as problem:
         return dict.fromkeys(POWERS, str(problem))
-    if hasattr(cluster, "probe_hosts") and given.get("available") is None:
+    if cluster.has_real_network and given.get("available") is None:
         return {"available": None, **dict.fromkeys(CAPABILITIES, ASK_THE_MACHINES)}
     return {power: given.get(power, "not supported by this cluster") for power in POWERS}
 

@@ -19,7 +19,7 @@ from splitbrain.harness.basics.errors import HarnessError, RecordingError, Split
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.options import ANY, REQUIRED, Option, options_of
 from splitbrain.harness.basics.plugins import printed_checker_name, printed_expectation
-from splitbrain.harness.contracts.cluster import HasKinds
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.documents.commands import DeclaredClaim, OptionDocument, PluginDocument, PluginFacts
 from splitbrain.harness.plans.factories import clusters_of
@@ -197,9 +197,8 @@ def describe_plugin(kind: str, name: str) -> Entry:
     text = documentation_of(factory)
     found = models.options_of(name) if kind == "checkers" else options_of(factory)
     options = {option.name: _setting(kind, option, text) for option in found if option.name not in _GIVEN.get(kind, ())}
-    plugin: object = factory
-    if isinstance(plugin, HasKinds):
-        for what, each in plugin.kinds().items():
+    if isinstance(factory, type) and issubclass(factory, Cluster):
+        for what, each in factory.kinds().items():
             options |= {name: only for name, only in _only_for(what, kind, each).items() if name not in options}
     if _takes_any(factory):
         options |= {

@@ -10,11 +10,11 @@ from annotationlib import Format
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from splitbrain.harness.basics.errors import NodeError, Unsupported
 from splitbrain.harness.basics.plugins import Wrapper
-from splitbrain.harness.contracts.abilities import Aim, FillsVolumes, SimulatedDisks
+from splitbrain.harness.contracts.abilities import Aim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import (
     Command,
@@ -28,7 +28,7 @@ from splitbrain.harness.contracts.system import (
     Volumes,
     system_of,
 )
-from splitbrain.harness.contracts.target import ReplacesPrograms, Successor, Target
+from splitbrain.harness.contracts.target import Successor, Target
 from splitbrain.harness.history.faults import Evidence
 
 _SUFFIX = "-upgraded"
@@ -42,8 +42,8 @@ class _Deployed(Wrapper[Target]):
         self.service = service
 
 
-class TwoVersions:
-    """A cluster that implements `SwitchesVersions` on top of another. `make(nodes)` creates that cluster."""
+class TwoVersions(Wrapper[Cluster]):
+    """A cluster whose nodes can `switch` their version, on top of another. `make(nodes)` creates that cluster."""
 
     def __init__(self, make: Callable[[Sequence[str]], Cluster], nodes: Sequence[str], successor: Successor) -> None:
         self.nodes = tuple(nodes)
@@ -55,26 +55,19 @@ class TwoVersions:
         self._logical = {twin: node for node, twin in self._twins.items()}
         self._running: dict[str, str] = {}
         self._replaced: dict[str, Sequence[Daemon]] = {}
-        self._inner: Any = make([*nodes, *self._twins.values()])
+        super().__init__(make([*nodes, *self._twins.values()]))
         for name in ("processes", "limits", "disks", "clocks") if self._twins else ():
-            if (capability := getattr(self._inner, name)) is not None:
+            if (capability := getattr(self.wrapped, name)) is not None:
                 setattr(self, name, _Routed(capability, self, both=name == "clocks"))
-        for name, method in _methods(self._inner).items():
-            if not hasattr(type(self), name):
-                setattr(self, name, method)
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._inner, name)
 
     async def switch(self, node: str, *, is_new: bool) -> None:
-        """See `harness.contracts.target.SwitchesVersions`."""
         if node in self._twins:
-            if isinstance(self._inner.disks, SimulatedDisks):
-                await self._inner.disks.sync_all()  # a power loss must not undo what the other container has built on
+            if self.wrapped.disks:
+                await self.wrapped.disks.sync_all()  # a power loss must not undo what the other container has built on
             self._running[node] = self._twins[node] if is_new else node
             return
-        processes = self._inner.processes
-        assert isinstance(processes, ReplacesPrograms), "a run is refused before it starts on any other cluster"
+        processes = self.wrapped.processes
+        assert processes is not None, "a run is refused before it starts on any other cluster"
         if is_new and node not in self._replaced:
             place = self.place(node)
             daemons = self._successor.service().daemons(node, place.addresses, place.data)
@@ -83,42 +76,36 @@ class TwoVersions:
             await processes.replace(node, self._replaced.pop(node))
 
     def configuration(self, home: Path, target: Target, harness: Sequence[str], **how: Any) -> Any:
-        """See `harness.contracts.cluster.SupervisedCluster`."""
         how["variables"] = {**how["variables"], **self._successor.variables}
-        return self._inner.configuration(home, self._deployed(target), harness, **how)
+        return self.wrapped.configuration(home, self._deployed(target), harness, **how)
 
     async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
-        await self._inner.create(self._deployed(target), needs)
+        await self.wrapped.create(self._deployed(target), needs)
 
     def place(self, node: str) -> Place:
-        found: Place = self._inner.place(node)
+        found = self.wrapped.place(node)
         return replace(found, addresses={name: found.addresses[name] for name in self.nodes})
 
     async def execute(self, node: str, command: Command) -> Finished:
-        finished: Finished = await self._inner.execute(self.running(node), command)
-        return finished
+        return await self.wrapped.execute(self.running(node), command)
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
-        return [replace(one, node=self.logical(one.node)) for one in await self._inner.exits(since)]
+        return [replace(one, node=self.logical(one.node)) for one in await self.wrapped.exits(since)]
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
         merged: dict[str, list[Mapping[str, Any]]] = {}
-        for node, messages in (await self._inner.reports(last)).items():
+        for node, messages in (await self.wrapped.reports(last)).items():
             merged.setdefault(self.logical(node), []).extend(messages)
         return merged
 
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """See `harness.contracts.abilities.FillsVolumes`."""
-        if isinstance(self._inner, FillsVolumes):
-            await self._inner.fill_volumes(self.running(node), volumes)
+        await self.wrapped.fill_volumes(self.running(node), volumes)
 
     def set_capacities(self, capacities: Mapping[str, float]) -> None:
-        """See `harness.contracts.abilities.ProvidesCapacity`."""
         of_twins = {twin: capacities[node] for node, twin in self._twins.items() if node in capacities}
-        self._inner.set_capacities({**capacities, **of_twins})
+        self.wrapped.set_capacities({**capacities, **of_twins})
 
     def upgraded(self, node: str) -> SystemNode | None:
-        """See `harness.contracts.abilities.KnowsVersions`."""
         is_new = self.running(node) != node or node in self._replaced
         return system_of(self._successor.target, self.nodes).node(node) if is_new else None
 
@@ -134,7 +121,7 @@ class TwoVersions:
         """Returns the container of a node's other version, if any."""
         return self._twins.get(node) if self.running(node) == node else node
 
-    def _deployed(self, target: Target) -> _Deployed:
+    def _deployed(self, target: Target) -> Target:
         """Returns the target with the files and programs of both versions, and with the twins."""
         old, new = target.service, self._successor.service()
         assert isinstance(old, CommandService), "only such a service has a successor"
@@ -147,18 +134,12 @@ class TwoVersions:
             both["daemons"] = lambda node, *place: (new if node in self._logical else old).daemons(
                 self.logical(node), *place
             )
-        return _Deployed(target, replace(old, **both))
+        return cast(Target, _Deployed(target, replace(old, **both)))
 
 
 def _twin(system: System, node: str, name: str) -> SystemNode:
     unnamed = replace(system.node(node), hostname=None, aliases=(), address=None, networks={}, links={}, extra_hosts=())
     return replace(unnamed, name=name, network_of=system.network_owner(node).name)
-
-
-def _methods(of: object) -> dict[str, Any]:
-    """Returns the public methods of an object. Copying them lets `isinstance` find an optional protocol."""
-    functions = inspect.getmembers(type(of), inspect.isfunction)
-    return {name: getattr(of, name) for name, _ in functions if not name.startswith("_")}
 
 
 class _Routed:
@@ -170,8 +151,11 @@ class _Routed:
     def __init__(self, capability: object, cluster: TwoVersions, *, both: bool) -> None:
         self._cluster = cluster
         self._both = both
-        for name, method in _methods(capability).items():
-            setattr(self, name, self._routed(method) if inspect.iscoroutinefunction(method) else method)
+        self._capability = capability
+
+    def __getattr__(self, name: str) -> Any:
+        member = getattr(self._capability, name)
+        return self._routed(member) if inspect.iscoroutinefunction(member) else member
 
     def _routed(self, method: Callable[..., Any]) -> Callable[..., Any]:
         cluster, signature = self._cluster, inspect.signature(method, annotation_format=Format.FORWARDREF)

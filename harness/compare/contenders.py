@@ -14,7 +14,6 @@ from splitbrain.harness.basics.errors import PlanError, UsageError
 from splitbrain.harness.basics.options import Record, json_text
 from splitbrain.harness.basics.yaml_files import Document, Location
 from splitbrain.harness.contracts.checker import NO_CLAIM
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.system import NodeService
 from splitbrain.harness.history.faults import FaultSpan, Status
 from splitbrain.harness.plans import capacity, syntax, targets
@@ -206,7 +205,7 @@ def with_spare_clients(experiments: Sequence[Experiment]) -> list[Plan]:
     Beside a real server, a Python store gets no more clients than that server.
     """
     plans = [experiment.plan for experiment in experiments]
-    if servers := [each.plan for each in experiments if issubclass(each.cluster_class, SupervisedCluster)]:
+    if servers := [each.plan for each in experiments if each.cluster_class.is_supervised]:
         limit = max(plan.concurrency for plan in servers)
         return [_with_at_most(limit, experiment) for experiment in experiments]
     return [_with_spare_clients(experiment) for experiment in experiments] if plans[0].cluster.name == "sim" else plans
@@ -227,7 +226,7 @@ def _with_spare_clients(experiment: Experiment) -> Plan:
 def region_for_each_node(experiment: Experiment) -> Regions:
     """Puts the clients of simulated programs behind the partitions. Without regions, they would reach every node."""
     system = experiment.system
-    if not issubclass(experiment.cluster_class, SupervisedCluster) or len(system.roles) > 1:
+    if not experiment.cluster_class.is_supervised or len(system.roles) > 1:
         return {}
     regions: Regions = {}
     for number, node in enumerate(system.names, start=1):
@@ -251,7 +250,7 @@ def latency_caveats(experiment: Experiment) -> Iterator[str]:
         )
     if capacity.of_nodes(experiment.system):
         yield "A node with a capacity also takes a fixed time for each answer, and its requests wait for their turn."
-    if issubclass(experiment.cluster_class, SupervisedCluster) and plan.cluster.options.get("stall_reads") != 0:
+    if experiment.cluster_class.is_supervised and plan.cluster.options.get("stall_reads") != 0:
         yield "The plan enables thread stalls, which exist to find bugs. They add to the latencies."
     if has_own_regions(experiment) and plan.cluster.name != "ssh":
         yield "The round trips between regions are those of the plan, without the variation of a real network."

@@ -22,7 +22,6 @@ from splitbrain.harness.compare.contenders import (
 )
 from splitbrain.harness.compare.rules import rule_of, shows_losses
 from splitbrain.harness.contracts.checker import NO_CLAIM, Claim, Expectation
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.workload import Workload, effect_in_mix
 from splitbrain.harness.documents.comparison import RunFigures, Targets
 from splitbrain.harness.gate import series
@@ -446,7 +445,7 @@ def _contended_plan(written: Plan, plan: Plan, stated: Collection[str], *, is_ca
     fields: dict[str, object] = {"workload": PluginSpec(name=plan.workload.name, options=options)}
     times = {"time": overload.TIME_S, "timeout": overload.CONTENDED_TIMEOUT_S} if is_calm else {}
     fields |= {name: seconds for name, seconds in times.items() if name not in stated}
-    is_simulated = issubclass(cluster_class(plan.cluster, make("targets", plan.target)), SupervisedCluster)
+    is_simulated = cluster_class(plan.cluster, make("targets", plan.target)).is_supervised
     if is_simulated and plan.cluster.options.keys().isdisjoint(overload.CONTENDED_LATENCY):
         fields["cluster"] = PluginSpec(
             name=plan.cluster.name, options=plan.cluster.options | overload.CONTENDED_LATENCY

@@ -1,4 +1,4 @@
-"""The interfaces of the abilities that only some clusters have, such as noise or faults on dependencies."""
+"""The data of the abilities that only some clusters have, such as noise or faults on dependencies."""
 
 from __future__ import annotations
 
@@ -8,15 +8,13 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from random import Random
-from typing import Any, NotRequired, Protocol, TypedDict, runtime_checkable
+from typing import NotRequired, Protocol, TypedDict
 
-from splitbrain.harness.contracts.cluster import Cluster, WipesDisks, whole
-from splitbrain.harness.contracts.system import System, SystemNode, Volumes, own_volumes
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.system import System, SystemNode, own_volumes
 from splitbrain.harness.history.faults import Evidence, Status
 
 # Faults on a dependency: the TCP connections that one node, the caller, opens to another, the callee.
-#
-# These are optional extensions of `harness.contracts.cluster.Network`, whose method `mend` heals the faults.
 
 Dependency = tuple[str, str]
 """A caller and a callee."""
@@ -24,11 +22,11 @@ Dependency = tuple[str, str]
 CLIENTS = "clients"
 """The name of the caller that stands for everything outside the nodes: the workload's clients, or a scenario.
 
-It is also the capability of a cluster whose `DisruptsDependencies` accepts this caller.
+It is also the capability of a cluster whose `Network.disrupt` accepts this caller.
 """
 
 EXCHANGES = "exchanges"
-"""The capability of a cluster whose network sees the bytes of each connection, and implements `InterceptsExchanges`."""
+"""The capability of a cluster whose network sees the bytes of each connection (see `Network.intercept`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,19 +101,6 @@ class Disruption:
         return DISRUPTIONS[self.kind].counter
 
 
-@runtime_checkable
-class DisruptsDependencies(Protocol):
-    """A network that can tell connections apart by the node that opened them."""
-
-    async def dependencies(self) -> Sequence[Dependency]:
-        """Returns the dependencies between nodes that have an open connection or have recently had one, sorted."""
-        ...
-
-    async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
-        """Injects a fault on the connections of `links`. Connections in the opposite direction are not affected."""
-        ...
-
-
 @dataclass(frozen=True, slots=True)
 class Interception:
     """A fault on a single message.
@@ -147,19 +132,6 @@ class Intercepted:
     callee: str
     port: int
     size: int
-
-
-@runtime_checkable
-class InterceptsExchanges(Protocol):
-    """A network that sees each write on a connection, and so can aim a fault at one request or reply."""
-
-    async def conversations(self) -> Sequence[Dependency]:
-        """Returns the dependencies that have recently carried data, including those of `CLIENTS`, sorted."""
-        ...
-
-    async def intercept(self, fault: str, links: Sequence[Dependency], how: Interception) -> Intercepted | None:
-        """Waits for a message on one of `links`, and injects the fault. Returns None if no message came in time."""
-        ...
 
 
 # Faults that require intercepting system calls. Only the simulator for real programs can inject these faults.
@@ -211,26 +183,6 @@ class Aim:
     sync_delay_s: Mapping[str, float]
 
 
-@runtime_checkable
-class SimulatedDisks(Protocol):
-    """Simulated disks that track which changes have been synced."""
-
-    async def lose_all_unsynced(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
-        """Simulates a power loss like `Disks.lose_power`, but always discards every unsynced change."""
-        ...
-
-    async def sync_all(self) -> None:
-        """Makes every change on every disk durable."""
-        ...
-
-    async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
-        """Pauses each of `nodes` at the moment when the event `aim.event` occurs on that node.
-
-        Returns the file involved in the event for each paused node. The result is empty if the wait timed out.
-        """
-        ...
-
-
 @dataclass(frozen=True, slots=True)
 class SyncCount:
     """How often one process has synced one file.
@@ -242,15 +194,6 @@ class SyncCount:
     ports: Sequence[int]
     file: str
     count: int
-
-
-@runtime_checkable
-class CountsSyncs(Protocol):
-    """Disks that know which process has synced which file."""
-
-    def take_sync_counts(self) -> Sequence[SyncCount]:
-        """Returns the syncs since the previous call. The first call begins the counting."""
-        ...
 
 
 # The ability of the simulator to add noise: the small variations in timing that every real machine has.
@@ -305,19 +248,6 @@ class Series(TypedDict):
     last: Place | None
 
 
-@runtime_checkable
-class AddsNoise(Protocol):
-    """A cluster whose options can turn noise on."""
-
-    def begin_noise(self, seed: int) -> None:
-        """Starts the noise, and derives it from `seed`."""
-        ...
-
-    def noise(self) -> dict[str, Series]:
-        """Returns the stalls and the splits so far, by the names of their options."""
-        ...
-
-
 def random_options(random: Random) -> dict[str, bool]:
     """Returns the options that turn on a random selection of the kinds of noise."""
     return {option: True for option, share in _SHARES.items() if random.random() < share}
@@ -362,12 +292,6 @@ class Changes:
     findings: Signal = field(default_factory=Signal)
 
 
-def changes_of(cluster: object) -> Changes | None:
-    """Returns the signals of a cluster, or None if the cluster must be polled."""
-    found = getattr(cluster, "changes", None)
-    return found if isinstance(found, Changes) else None
-
-
 class Pacer:
     """Paces a loop that looks at something at a fixed interval, and skips the looks that could find nothing new.
 
@@ -393,54 +317,31 @@ class Pacer:
         self._changed.clear()
 
 
-def state_pacer(cluster: object, *others: Signal) -> Pacer:
+def state_pacer(cluster: Cluster, *others: Signal) -> Pacer:
     """Returns a pacer for a loop that looks at the programs of a cluster, and at what `others` announce."""
-    changes = changes_of(cluster)
-    return Pacer(changes.state, *others) if changes else Pacer()
+    return Pacer(cluster.changes.state, *others) if cluster.changes else Pacer()
 
 
-# Optional abilities of clusters whose containers can be replaced or given new volumes.
-
-
-@runtime_checkable
-class KnowsVersions(Protocol):
-    """A cluster whose nodes may run another version than the one with which they began."""
-
-    def upgraded(self, node: str) -> SystemNode | None:
-        """Returns the description of a node's new version if the node runs that version, and otherwise None."""
-        ...
-
-
-@runtime_checkable
-class FillsVolumes(Protocol):
-    """A cluster that runs containers."""
-
-    async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """Copies the image's files into the erased volumes of a stopped node. Raises `ClusterError`."""
-        ...
+# Nodes whose containers can be replaced or given new volumes.
 
 
 def as_running(cluster: Cluster, node: SystemNode) -> SystemNode:
     """Returns the description of the version that a node runs now. Each image has its own health check and signal."""
-    entire: object = whole(cluster)
-    upgraded = entire.upgraded(node.name) if isinstance(entire, KnowsVersions) else None
-    return upgraded or node
+    return cluster.upgraded(node.name) or node
 
 
 async def replace_disk(cluster: Cluster, system: System, node: str) -> Evidence:
     """Gives a stopped node a new disk: an empty data directory, or volumes that hold only the files of its image."""
-    disks: object = cluster.disks
-    assert isinstance(disks, WipesDisks), "a run is refused before it starts on any other cluster"
+    assert cluster.disks is not None, "a run is refused before it starts on any other cluster"
     volumes = own_volumes(system, node)
-    evidence = await disks.wipe(node, volumes)
-    entire: object = whole(cluster)
-    if volumes and evidence.status is Status.APPLIED and isinstance(entire, FillsVolumes):
+    evidence = await cluster.disks.wipe(node, volumes)
+    if volumes and evidence.status is Status.APPLIED:
         container = system.node(node).container
         assert container is not None, "only a container has volumes"
         filled = {
             mount.at: volumes[mount.at] for mount in container.mounts if mount.at in volumes and not mount.no_copy
         }
-        await entire.fill_volumes(node, filled)
+        await cluster.fill_volumes(node, filled)
     return evidence
 
 
@@ -475,90 +376,8 @@ class Listener(Protocol):
     async def close(self) -> None: ...
 
 
-@runtime_checkable
-class HearsCommands(Protocol):
-    """A cluster that can listen inside a node."""
-
-    async def listen_for_commands(self, node: str) -> Listener:
-        """Listens in the node's own network namespace. Raises `Unsupported` if it has none, and `HarnessError`."""
-        ...
-
-
-@runtime_checkable
-class MeasuresOutput(Protocol):
-    """A cluster that can tell how far a command has come when it calls."""
-
-    def printed_bytes(self, url: str) -> int:
-        """Returns the size of the output of the running command that was given this `CALLS_URL`, or else 0."""
-        ...
-
-
-# What the clocks of some clusters offer beyond `harness.contracts.cluster.Clocks`.
-
 CLOCK_RATE = "clock-rate"
-"""The capability of a cluster whose clocks are `SimulatedClocks`."""
-
-
-@runtime_checkable
-class SimulatedClocks(Protocol):
-    """Clocks on virtual time, where everything that a node measures can run at a wrong rate."""
-
-    async def drift_all(self, node: str, ppm: int) -> Evidence:
-        """Acts like `drift`, and gives the node's monotonic clocks and timers the same rate.
-
-        The next `skew` or `drift` restores their rate. They keep the time that they have gained or lost.
-        """
-        ...
-
-
-@runtime_checkable
-class ImitatedClocks(Protocol):
-    """Clocks that are imitated for each program, because the nodes share the clock of a real kernel."""
-
-    async def prepare(self, node: str) -> None:
-        """Does the slow part of a clock's first change in advance. That part briefly stops the node's programs."""
-        ...
-
-    async def flaws(self) -> Mapping[str, Mapping[str, float]]:
-        """Returns, by node, the cases in which a program did not get what a machine with its clock would give it.
-
-        Each description has the seconds since the case first occurred. Unlike a time, an age is valid on any machine.
-        """
-        ...
-
-
-# The ability of the simulators to limit how many requests a node answers, and to count those requests.
-
-
-@runtime_checkable
-class ProvidesCapacity(Protocol):
-    """A cluster whose nodes can have a virtual CPU. Its `limits` take away a part of that CPU."""
-
-    def set_capacities(self, capacities: Mapping[str, float]) -> None:
-        """Sets the requests a second of some nodes. All others are unlimited. Replies are counted from then on."""
-        ...
-
-    def traffic(self) -> Mapping[str, Any]:
-        """Returns the counts so far, as JSON for `harness.impact.overload.Traffic`.
-
-        Its `origin_ns` is on the cluster's clock.
-        """
-        ...
-
-
-# The ability of some networks to tell which nodes have contacted each other.
-
-
-@runtime_checkable
-class CountsContacts(Protocol):
-    """A network that counts all that its nodes send to each other, from their first start on."""
-
-    async def contacts(self) -> Sequence[tuple[str, str]] | None:
-        """Returns each sender and receiver of a packet or message, even of one that a fault has dropped.
-
-        Returns None if the network has not seen everything. Call it once, at the end of a run.
-        """
-        ...
+"""The capability of a cluster whose clocks are on virtual time (see `Clocks.drift_all`)."""
 
 
 # Tells the connections with which the harness looks at a node from those of the clients, which have the same source.

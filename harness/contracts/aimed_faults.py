@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple, Protocol, cast, runtime_checkable
+from typing import Any, NamedTuple, Protocol, cast
 
 from splitbrain.harness.contracts.abilities import CLIENTS, Dependency
 from splitbrain.harness.contracts.cluster import Cluster
@@ -199,7 +199,6 @@ class Hit:
         return {self.victim or self.callee: Evidence(Status.APPLIED, measured)}
 
 
-@runtime_checkable
 class AimsAtRequests(Protocol):
     """A network that tells the kinds of request apart, and disturbs requests by itself as they pass."""
 

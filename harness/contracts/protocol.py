@@ -7,7 +7,6 @@ from socket import socket
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.harness.basics.plugins import NO_ENTRIES
-from splitbrain.harness.contracts.cluster import RunsCommands
 from splitbrain.harness.contracts.target import AskPosition, Copies
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.history.events import Form, Variation
@@ -54,7 +53,7 @@ class Servers:
 
         Returns None for any other host, to which a client must never connect.
         """
-        addresses = self.cluster.place(self.nodes[0]).addresses if isinstance(self.cluster, RunsCommands) else {}
+        addresses = self.cluster.place(self.nodes[0]).addresses if self.cluster.runs_programs else {}
         named = (node.name for node in self.system.nodes if host in (*node.names, addresses.get(node.name)))
         return next(named, None)
 

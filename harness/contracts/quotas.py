@@ -1,7 +1,7 @@
 """Quotas: the limits that keep a faulty node from filling the host or holding up a campaign."""
 
 from collections.abc import Mapping
-from typing import Annotated, Any, Protocol, runtime_checkable
+from typing import Annotated, Any
 
 from pydantic import BaseModel, ConfigDict, Field, PlainSerializer
 
@@ -51,24 +51,3 @@ class Quotas(BaseModel):
     def unusual(self) -> dict[str, Any]:
         """Returns the quotas that differ from the defaults, as a plan writes them."""
         return self.model_dump(exclude_defaults=True)
-
-
-@runtime_checkable
-class MeasuresUsage(Protocol):
-    """A real-time cluster that can measure what its nodes use."""
-
-    async def usage(self, files_max: int) -> Mapping[str, Mapping[str, Any]]:
-        """Returns the fields of `harness.clusters.linux.limits.Usage` for each node that exists and can be reached.
-
-        Counting stops after `files_max` files of a node.
-        """
-        ...
-
-
-@runtime_checkable
-class EnforcesQuotas(Protocol):
-    """A cluster that ends a run by itself when a node reaches a quota."""
-
-    def enforce(self, quotas: Quotas) -> None:
-        """Sets the quotas. Called before `run`, which then raises `QuotaExceeded`."""
-        ...

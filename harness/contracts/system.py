@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.target import Target
@@ -569,15 +569,6 @@ class Layout:
             for sender in self.regions[region] if round_trip_s else ():
                 delays.setdefault(sender, {}).update(dict.fromkeys(self.regions[other], round_trip_s * 1000 / 2))
         return delays
-
-
-@runtime_checkable
-class DelaysLinks(Protocol):
-    """A cluster that can put a distance between its nodes."""
-
-    def delay_links(self, delays: Delays) -> None:
-        """Delays the given links for the whole run. Packet faults add to these delays. Called before `create`."""
-        ...
 
 
 # The volumes that make up the disk of a container.

@@ -20,7 +20,7 @@ from splitbrain.harness.history.operation import REPLICAS, Operation
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.checker import Claim
     from splitbrain.harness.contracts.client import Client, SyncClient
-    from splitbrain.harness.contracts.system import CommandService, Daemon
+    from splitbrain.harness.contracts.system import CommandService
     from splitbrain.harness.contracts.workload import Workload
     from splitbrain.harness.history.history import History
 
@@ -461,25 +461,6 @@ class CommandSuite:
     ports: Mapping[str, int] = field(default_factory=dict)
 
 
-@runtime_checkable
-class CountsRequests(Protocol):
-    """A network that sees the requests which commands send to other nodes."""
-
-    async def requests(self) -> Sequence[tuple[str, int, int, int]]:
-        """Returns `(node, age_ns, sent, served)` for each short period in which a node's commands sent requests."""
-        ...
-
-
-@runtime_checkable
-class ReadsSdkOutput(Protocol):
-    """A cluster that collects the assertions and other messages that programs emit through the Antithesis SDKs."""
-
-    async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-        """Returns each node's SDK messages since the previous call (see
-        `harness.clusters.linux.node_output.SdkReader`)."""
-        ...
-
-
 # The next version of a target, and the interfaces through which nodes change between two versions.
 
 RERUN = "after_running"
@@ -498,24 +479,6 @@ class Successor:
     labels: Mapping[str, tuple[str, str]]
     service: Callable[[], CommandService]
     variables: Mapping[str, str] = field(default_factory=dict)
-
-
-@runtime_checkable
-class SwitchesVersions(Protocol):
-    """A cluster whose nodes can run either of two versions."""
-
-    async def switch(self, node: str, *, is_new: bool) -> None:
-        """Selects the version with which a stopped node starts. The node keeps its address and its data."""
-        ...
-
-
-@runtime_checkable
-class ReplacesPrograms(Protocol):
-    """The `Processes` of a cluster with the capability `signal`."""
-
-    async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
-        """Sets the programs with which a stopped node starts, and returns the previous programs."""
-        ...
 
 
 # Targets whose workload must first learn, by experiment, how to use the system.

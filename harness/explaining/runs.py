@@ -12,7 +12,6 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import ClusterError, SplitbrainError, Unsupported, UsageError, explaining
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.events import COMMAND
 from splitbrain.harness.history.history import History
@@ -26,7 +25,7 @@ from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.running.run import keep, launch, record_and_judge
 from splitbrain.harness.timeline import exchanges
 from splitbrain.harness.timeline.entries import moment_ns, stored_violations
-from splitbrain.harness.traffic.recording import SCENES_MAX, Scene, Tapped, stored_lines
+from splitbrain.harness.traffic.recording import SCENES_MAX, Scene, stored_lines
 from splitbrain.harness.verdicts.judge import Judged, violations
 from splitbrain.harness.verdicts.witness import invocations_of
 
@@ -60,7 +59,7 @@ def needs_replay(outcome: Outcome) -> bool:
     """Returns whether a failed run should be replayed to capture the messages around its violations."""
     if outcome.history is None or outcome.verdict is not Verdict.FAIL:
         return False
-    if issubclass(outcome.experiment.cluster_class, SupervisedCluster):
+    if outcome.experiment.cluster_class.is_supervised:
         return "quota" not in outcome.stats
     return can_retrace(outcome.experiment, outcome.claims)
 
@@ -136,7 +135,7 @@ _AFTER_NS = 1_000_000_000
 def can_retrace(experiment: Experiment, claims: Sequence[Judged]) -> bool:
     """Returns whether a replay can capture messages for the run's violations."""
     kind = experiment.cluster_class
-    return issubclass(kind, SupervisedCluster) or (issubclass(kind, Tapped) and bool(violations(claims)))
+    return kind.is_supervised or (kind.is_simulated and bool(violations(claims)))
 
 
 def has_diagram(history: History, anomaly: Anomaly) -> bool:
@@ -195,7 +194,7 @@ def record_exchanges(run: RunFolder) -> None:
     Raises `Unsupported` for a run on a real cluster, and `ClusterError` if the replay diverges.
     """
     experiment = resolve(stored.plan_to_repeat(run))
-    if not issubclass(experiment.cluster_class, Tapped | SupervisedCluster):
+    if not experiment.cluster_class.is_simulated:
         raise Unsupported(f"exchanges are recorded only in the simulator, not on {experiment.plan.cluster.name}")
     admit(experiment)
     if not len(history := History.read(run.history)):
@@ -227,7 +226,7 @@ def _disk_query(experiment: Experiment, history: History, anomalies: Sequence[An
 def _follower(
     scenes: Sequence[Scene], experiment: Experiment, limit_s: float, end_ns: int, moments_ns: Sequence[int]
 ) -> Overhearing | Listener[KeepingTap]:
-    if issubclass(experiment.cluster_class, SupervisedCluster):
+    if experiment.cluster_class.is_supervised:
         return Overhearing(scenes, experiment, limit_s, end_ns, moments_ns)
     end_ns = max([end_ns, *(scene.end_ns for scene in scenes)])
     return Listener(KeepingTap(scenes, end_ns, experiment.confidential.hide, moments_ns), end_ns, experiment, limit_s)

@@ -15,7 +15,6 @@ from splitbrain.harness.contracts import abilities
 from splitbrain.harness.contracts.abilities import Place
 from splitbrain.harness.contracts.aimed_faults import ANY_POINT, TRIGGER
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.explaining.cause import NOISE_IN_WORDS
 from splitbrain.harness.history.faults import Effect, FaultDocument, Status, family_of, installed_description
 from splitbrain.harness.plans.experiment import resolve
@@ -403,7 +402,7 @@ def with_kills(plan: Plan) -> Plan | None:
     """
     if plan.nemeses or all(entry.family != _POWER for entry in plan.script):
         return None
-    if not issubclass(resolve(plan).cluster_class, SupervisedCluster):
+    if not resolve(plan).cluster_class.is_supervised:
         return None
     script = [_as_kill(entry) if entry.family == _POWER else entry for entry in plan.script]
     return plan.model_copy(update={"script": [entry.model_copy(update={"id": None}) for entry in script]})

@@ -12,10 +12,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, cast
 
+from splitbrain.harness.basics.plugins import Wrapper
 from splitbrain.harness.contracts.cluster import Cluster, Connection
 from splitbrain.harness.contracts.system import Layout
 from splitbrain.harness.faults.injector import InForce
-from splitbrain.harness.interpreter.clients import ClusterView
 from splitbrain.harness.interpreter.journal import Spawn
 
 _CHUNK_BYTES = 65_536
@@ -27,7 +27,7 @@ def views(
     cluster: Cluster, layout: Layout, serving: Sequence[str], in_force: InForce, spawn: Spawn
 ) -> dict[str, Cluster]:
     """Returns the cluster as the clients of each node in `serving` see it."""
-    if getattr(cluster, "has_real_network", False):
+    if cluster.has_real_network:
         layout = Layout(layout.regions)  # the network has its own delays
     seen = dict.fromkeys(serving, cluster)
     for nodes in layout.regions.values():
@@ -54,7 +54,7 @@ class _Direction:
             await self.in_force.next_heal()
 
 
-class _View(ClusterView):
+class _View(Wrapper[Cluster]):
     """A cluster as the clients of the nodes `near` see it: connections to other regions are slow, and can be cut."""
 
     def __init__(self, cluster: Cluster, layout: Layout, near: Sequence[str], in_force: InForce, spawn: Spawn) -> None:
@@ -67,9 +67,9 @@ class _View(ClusterView):
 
     async def dial(self, node: str, port: int) -> socket.socket:
         if not self._is_distant(node):
-            return await self._cluster.dial(node, port)
+            return await self.wrapped.dial(node, port)
         out, back = await self._handshake(node)
-        remote = await self._cluster.dial(node, port)
+        remote = await self.wrapped.dial(node, port)
         own, relayed = socket.socketpair()
         for end in own, relayed, remote:
             end.setblocking(False)
@@ -80,9 +80,9 @@ class _View(ClusterView):
 
     async def connect(self, node: str) -> Connection:
         if not self._is_distant(node):
-            return await self._cluster.connect(node)
+            return await self.wrapped.connect(node)
         out, back = await self._handshake(node)
-        return _DistantConnection(await self._cluster.connect(node), out, back)
+        return _DistantConnection(await self.wrapped.connect(node), out, back)
 
     def _is_distant(self, node: str) -> bool:
         return self._layout.region_of(node) not in (None, self._region)

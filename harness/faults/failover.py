@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from splitbrain.harness.basics.plugins import Wrapper
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SyncClient
 from splitbrain.harness.contracts.cluster import Cluster, Connection
 from splitbrain.harness.contracts.workload import effects_of
@@ -16,7 +17,6 @@ from splitbrain.harness.generators.protocol import NEVER, Answer, Context, Gener
 from splitbrain.harness.history.answers import is_refused_cas
 from splitbrain.harness.history.faults import STARTING, Status, description_of, family_of
 from splitbrain.harness.history.operation import READ, WRITE, EffectOf, Operation, Type, state_of
-from splitbrain.harness.interpreter.clients import ClusterView
 from splitbrain.harness.interpreter.journal import Journal, Spawn
 from splitbrain.harness.interpreter.workers import Perform, asynchronous, describe_error
 from splitbrain.harness.plans.experiment import Experiment
@@ -450,7 +450,7 @@ class Reconnecting:
             raise Failed(describe_error("no-client", problem)) from problem
 
 
-class Fenced(ClusterView):
+class Fenced(Wrapper[Cluster]):
     """A cluster as its clients see it: they cannot reach a retired node, even while it runs in order to rejoin."""
 
     def __init__(self, cluster: Cluster, in_force: InForce) -> None:
@@ -459,11 +459,11 @@ class Fenced(ClusterView):
 
     async def dial(self, node: str, port: int) -> socket.socket:
         self._refuse_if_retired(node)
-        return await self._cluster.dial(node, port)
+        return await self.wrapped.dial(node, port)
 
     async def connect(self, node: str) -> Connection:
         self._refuse_if_retired(node)
-        return await self._cluster.connect(node)
+        return await self.wrapped.connect(node)
 
     def _refuse_if_retired(self, node: str) -> None:
         if node in self._in_force.retired:

@@ -6,7 +6,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts.abilities import probing
-from splitbrain.harness.contracts.cluster import Cluster, Shape, SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster, Shape
 from splitbrain.harness.contracts.nemesis import LED, is_led
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.faults.injector import FaultInjector, InForce
@@ -96,7 +96,7 @@ class PrimaryWatch:
         self._cluster = cluster
         self._succession = Succession(in_force)
         self._is_on = len(cluster.nodes) > 1 and not experiment.target.infers_leader
-        self._asks_under_load = not isinstance(cluster, SupervisedCluster) or not _has_only_short_faults(experiment)
+        self._asks_under_load = not cluster.is_supervised or not _has_only_short_faults(experiment)
         self._asking: asyncio.Task[None] | None = None
         self._journal: Journal
         self._spawn: Spawn

@@ -1,7 +1,6 @@
 """Adapts a target's clients to a run, and reads a server's keys with them outside the history."""
 
 import asyncio
-import inspect
 import json
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -9,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SyncClient
-from splitbrain.harness.contracts.cluster import Cluster, Connection
+from splitbrain.harness.contracts.cluster import Connection
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_files import StatementsLine
 from splitbrain.harness.history import operation
@@ -410,17 +409,3 @@ class MarkingEffects:
         self._marked[f] = effect
         value = {"f": f, EFFECT: effect.value}
         self._journal.recorder.event(time, self._journal.process, Type.INFO, EFFECT, None, value, None)
-
-
-class ClusterView:
-    """Behaves like `cluster`, except for the methods that a subclass defines."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
-        for name in dir(cluster):  # `isinstance` finds an optional protocol only among real attributes
-            is_own = name.startswith("_") or hasattr(type(self), name)
-            if not is_own and inspect.isroutine(inspect.getattr_static(cluster, name, None)):
-                setattr(self, name, getattr(cluster, name))
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._cluster, name)

@@ -3,11 +3,12 @@
 import base64
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any, NamedTuple, Protocol, runtime_checkable
+from typing import Any, NamedTuple
 
 from splitbrain.harness.clusters.programs.configuration import HARNESS
+from splitbrain.harness.contracts.cluster import Network
 from splitbrain.harness.contracts.system import REPORT_BYTES_MAX, TAIL_BYTES, Finished
-from splitbrain.harness.contracts.target import OUTPUT, CountsRequests, SuiteCommand
+from splitbrain.harness.contracts.target import OUTPUT, SuiteCommand
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.interpreter.journal import Journal
 from splitbrain.harness.test_output import console, detection, go
@@ -187,29 +188,15 @@ _PERIOD_NS = 100_000_000
 """The length of the periods in which the simulator counts requests."""
 
 
-@runtime_checkable
-class SeesReach(Protocol):
-    """A network that can explain why commands sent no requests."""
-
-    async def reach(self) -> Mapping[str, Any]:
-        """Returns `unconnected`, `servers`, `datagram_senders` and `contacts`.
-
-        `unconnected` has `(node, age_ns, count)` for each short period in which connections of a node's commands
-        failed. `servers` lists the nodes that have listened for connections. `datagram_senders` lists the nodes whose
-        commands have sent datagrams to other nodes. `contacts` has `(node, count)` for the datagrams of its commands,
-        and their connections within the node or to Unix sockets.
-        """
-        ...
-
-
-async def requests_of_commands(network: object, senders: Collection[str], now_ns: int) -> dict[str, list[int]] | None:
+async def requests_of_commands(
+    network: Network | None, senders: Collection[str], now_ns: int
+) -> dict[str, list[int]] | None:
     """Returns the value of the marker for commands on `senders`, or None if their requests cannot be observed.
 
     A connection that failed counts as a request that was not served.
     """
-    if not senders or not isinstance(network, CountsRequests):
+    if not senders or network is None or (reach := await network.reach()) is None:
         return None
-    reach = await network.reach() if isinstance(network, SeesReach) else {}
     sent, served, unconnected = Counter[int](), Counter[int](), Counter[int]()
     for node, age_ns, sent_count, served_count in await network.requests():
         if node in senders and age_ns < now_ns + _PERIOD_NS:
@@ -229,21 +216,18 @@ async def requests_of_commands(network: object, senders: Collection[str], now_ns
     }
 
 
-async def all_failed(network: object, senders: Collection[str], recent_s: float) -> bool:
+async def all_failed(network: Network | None, senders: Collection[str], recent_s: float) -> bool:
     """Returns whether commands on `senders` tried to send requests in the last `recent_s`, and none was served."""
     recent = await requests_of_commands(network, senders, round(recent_s * 1e9))
     return recent is not None and any(recent["sent"]) and not any(recent["served"])
 
 
-async def contacts_of(network: object, node: str) -> int | None:
+async def contacts_of(network: Network | None, node: str) -> int | None:
     """Returns how often the commands of a node have turned to a server, on any node and by any kind of socket.
 
     Returns None if that cannot be observed, or if the system has no server that accepts connections.
     """
-    if not isinstance(network, SeesReach) or not isinstance(network, CountsRequests):
-        return None
-    reach = await network.reach()
-    if not reach["servers"]:
+    if network is None or (reach := await network.reach()) is None or not reach["servers"]:
         return None
     requests = sum(sent for sender, _, sent, _ in await network.requests() if sender == node)
     return requests + sum(count for sender, count in reach["contacts"] if sender == node)
@@ -266,7 +250,7 @@ _COLUMNS = ("sent", "served", "unconnected")
 
 
 async def requests_of_scenario(
-    network: object, commands: Iterable[tuple[int, bool]], now_ns: int
+    network: Network | None, commands: Iterable[tuple[int, bool]], now_ns: int
 ) -> dict[str, list[int]] | None:
     """Returns the value of the marker, or None if the test's requests cannot be observed.
 

@@ -9,7 +9,7 @@ from functools import partial
 from random import Random
 
 from splitbrain.harness.basics.errors import NodeError, Unsupported
-from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import REPORT_BYTES_MAX, Command, Finished
 from splitbrain.harness.contracts.target import EXECUTION, Kind, SuiteCommand
 from splitbrain.harness.faults.injector import AfterLoad, FaultInjector, healing
@@ -41,14 +41,12 @@ class Launcher:
     are recorded under a negative process number, which that workload's checkers ignore.
     """
 
-    def __init__(
-        self, cluster: RunsCommands, journal: Journal, *, as_clients: bool, api: FaultApi | None = None
-    ) -> None:
+    def __init__(self, cluster: Cluster, journal: Journal, *, as_clients: bool, api: FaultApi | None = None) -> None:
         self._api = api
         self._cluster = cluster
         self._journal = journal
         self._as_clients = as_clients
-        self._network: object = getattr(cluster, "network", None)
+        self._network = cluster.network
         self._idle: list[int] = []
         self._processes = 0
         self._executions = 0
@@ -373,7 +371,7 @@ class SuiteRun:
         self._bound_s = probes.bound_s(experiment) if is_claimed else 0.0
         self._journal = journal
         self._monitors = monitors
-        self._network: object = cluster.network
+        self._network = cluster.network
         self._has_faults = bool(experiment.nemeses)
         self._suite = monitors.suite
         self._is_load = is_load
@@ -382,7 +380,7 @@ class SuiteRun:
         self._runner: Runner | None = None
         if not is_load and not self._selection.checks:
             return
-        if not isinstance(cluster, RunsCommands) or (monitors.awaits_setup and monitors.sdk is None):
+        if not cluster.runs_programs or (monitors.awaits_setup and monitors.sdk is None):
             raise Unsupported(f"cluster {cluster.name} cannot run the test commands of {experiment.target.name}")
         self._runner = Runner(
             self._selection,

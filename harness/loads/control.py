@@ -15,7 +15,7 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, Protocol, cast, runtime_checkable
+from typing import TYPE_CHECKING, Any, cast
 
 from splitbrain.harness.basics.errors import NodeError, Unsupported, UsageError
 from splitbrain.harness.basics.text import no_such
@@ -23,9 +23,7 @@ from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.abilities import (
     AIMED_FAULTS,
     CLIENTS,
-    ProvidesCapacity,
     as_running,
-    changes_of,
     probing,
 )
 from splitbrain.harness.contracts.aimed_faults import (
@@ -41,7 +39,7 @@ from splitbrain.harness.contracts.aimed_faults import (
     triggers_of,
 )
 from splitbrain.harness.contracts.client import Endpoint
-from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import (
     FAILOVER,
     HANDOVER,
@@ -91,14 +89,6 @@ class Drawn:
     injector: FaultInjector
     draw: Mapping[str, Any]
     description: FaultDescription
-
-
-@runtime_checkable
-class _KnowsCapabilities(Protocol):
-    """A cluster that lists its capabilities without a probe, which would start a simulation within the running one."""
-
-    @classmethod
-    def capabilities(cls) -> Mapping[str, str | None]: ...
 
 
 class OwnFaults:
@@ -215,7 +205,7 @@ class OwnFaults:
 
 
 async def _capabilities_of(kind: type[Cluster]) -> Mapping[str, str | None]:
-    return kind.capabilities() if issubclass(kind, _KnowsCapabilities) else await asyncio.to_thread(kind.probe)
+    return kind.capabilities() if kind.is_supervised else await asyncio.to_thread(kind.probe)
 
 
 def _needs_preparation(capability: str) -> bool:
@@ -267,7 +257,7 @@ class Services:
 
     def host(self, node: str) -> str:
         """Returns the address at which commands reach a node."""
-        return self._runner().place(node).addresses[node]
+        return self._cluster.place(node).addresses[node]
 
     def endpoints(self) -> dict[str, dict[str, Any]]:
         """Returns the fields of each node's `Endpoint`."""
@@ -291,8 +281,6 @@ class Services:
         return asdict(finished)
 
     async def count_requests(self, caller: str, callee: str) -> int:
-        if not isinstance(self._cluster, ProvidesCapacity):
-            raise Unsupported(f"cluster {self._cluster.name} does not count requests: use the cluster sim")
         callers, callees = [CLIENTS] if caller == CLIENTS else self._select(caller), self._select(callee)
         dependencies = self._cluster.traffic()["dependencies"]
         chosen = (calls for calls in dependencies if calls["caller"] in callers and calls["callee"] in callees)
@@ -349,19 +337,14 @@ class Services:
             await asyncio.sleep(_PAUSE_S)
 
     async def _is_healthy(self, node: str, check: HealthCheck) -> bool:
-        command = check.command if isinstance(check.command, Command) else check.command(self._runner().place(node))
+        command = check.command if isinstance(check.command, Command) else check.command(self._cluster.place(node))
         try:
             return (await self._execute(node, command)).status == 0
         except NodeError:  # the node may be waiting for its restart
             return False
 
     async def _execute(self, node: str, command: Command) -> Finished:
-        return await self._runner().execute(node, command)
-
-    def _runner(self) -> RunsCommands:
-        if not isinstance(self._cluster, RunsCommands):
-            raise Unsupported(f"cluster {self._cluster.name} cannot run commands on its nodes")
-        return self._cluster
+        return await self._cluster.execute(node, command)
 
 
 def _is_of_test(log: Path) -> bool:
@@ -485,7 +468,7 @@ class Interceptions:
         self._faults = faults
         self._spawn = spawn
         self._orders: dict[str, _Order] = {}
-        if changes := changes_of(cluster):
+        if changes := cluster.changes:
             changes.findings.listen(self._announce)
 
     @property

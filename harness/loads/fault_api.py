@@ -35,12 +35,10 @@ from splitbrain.harness.clusters.linux.forwarding import LocalListener
 from splitbrain.harness.contracts.abilities import (
     CALLS_URL,
     SIMULATED_ADDRESS,
-    HearsCommands,
     Line,
     Listener,
-    MeasuresOutput,
 )
-from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.scenario import Action, Attempts, FaultNotApplied, interception, name_of, name_of_kill
 from splitbrain.harness.contracts.target import DRIVERS, SuiteCommand
 from splitbrain.harness.history.faults import family_of
@@ -450,7 +448,7 @@ class FaultApi:
     def __init__(self, stage: Stage, planned: PlannedFaults | None = None) -> None:
         self._stage = stage
         self._planned = planned
-        self._is_simulated = issubclass(stage.experiment.cluster_class, SupervisedCluster)
+        self._is_simulated = stage.experiment.cluster_class.is_supervised
         self._listeners: dict[str, Listener] = {}
         self._callers: dict[str, Caller] = {}
         self._closing = 0
@@ -507,7 +505,7 @@ class FaultApi:
 
     def _printed_bytes(self, url: str) -> int:
         cluster = self._stage.cluster
-        return cluster.printed_bytes(url) if isinstance(cluster, MeasuresOutput) else 0
+        return cluster.printed_bytes(url)
 
     @cached_property
     def _controls(self) -> Controls:
@@ -716,11 +714,10 @@ def listeners_in_simulator(nodes: Iterable[str]) -> dict[str, Listener]:
     return dict.fromkeys(nodes, LocalListener(listening))
 
 
-async def listeners_on_nodes(cluster: object, nodes: Iterable[str]) -> dict[str, Listener]:
+async def listeners_on_nodes(cluster: Cluster, nodes: Iterable[str]) -> dict[str, Listener]:
     """Returns a listener inside each node that can have one. The commands on the others run without the API."""
     listeners = {}
-    if isinstance(cluster, HearsCommands):
-        for node in nodes:
-            with suppress(HarnessError, Unsupported):
-                listeners[node] = await cluster.listen_for_commands(node)
+    for node in nodes:
+        with suppress(HarnessError, Unsupported):
+            listeners[node] = await cluster.listen_for_commands(node)
     return listeners

@@ -8,7 +8,7 @@ from itertools import compress
 from typing import Any
 
 from splitbrain.harness import generators
-from splitbrain.harness.contracts.abilities import IDLE_NS, changes_of
+from splitbrain.harness.contracts.abilities import IDLE_NS
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import ONE_PRIMARY, Nemesis
 from splitbrain.harness.contracts.workload import Demand, LoadTraits
@@ -412,7 +412,7 @@ class PlannedFaults:
     def __init__(self, cluster: Cluster, injectors: Sequence[FaultInjector], time_s: float) -> None:
         self._injectors = tuple(injectors)
         self._time_s = time_s
-        self._changes = changes_of(cluster)
+        self._changes = cluster.changes
         self.poll_ns = IDLE_NS if self._changes else POLL_NS
         self._is_stopped = False
         self._has_begun = False

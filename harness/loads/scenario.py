@@ -17,7 +17,7 @@ from typing import Any, Unpack
 
 from splitbrain.harness.basics.errors import HarnessError, SplitbrainError, Unsupported, UsageError
 from splitbrain.harness.basics.units import format_duration
-from splitbrain.harness.contracts.cluster import StartsClients, SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.scenario import ERRORS, PROGRAM, RESULT_FILE, STACK_FILE
 from splitbrain.harness.contracts.system import CommandService
 from splitbrain.harness.documents.run_files import ScenarioResult
@@ -110,7 +110,7 @@ class ScenarioLoad(Load):
         scenario = _scenario_of(experiment)
         if not Path(scenario.file).is_file():
             raise UsageError(f"the file of the test {scenario.test} is missing: {scenario.file}")
-        if issubclass(experiment.cluster_class, StartsClients):
+        if experiment.cluster_class.runs_programs:
             return
         if isinstance(experiment.target.service, CommandService):
             raise Unsupported(
@@ -140,7 +140,7 @@ class ScenarioLoad(Load):
         self._scenario = _scenario_of(experiment)
         self._journal = stage.journal
         self._spawn = stage.spawn
-        self._is_simulated = issubclass(experiment.cluster_class, SupervisedCluster)
+        self._is_simulated = experiment.cluster_class.is_supervised
         self._planned = PlannedFaults(cluster, stage.injectors, experiment.plan.time)
         self._controls = Controls(stage, self._planned)
         self._services = self._controls.services
@@ -191,7 +191,6 @@ class ScenarioLoad(Load):
     async def _run_pytest(self) -> ScenarioResult:
         """Returns the result that the process of the test reports, or else says what became of that process."""
         cluster = self._cluster
-        assert isinstance(cluster, StartsClients), "a run is refused before it starts on any other cluster"
         channel = await Channel.over(await cluster.start_client(_CLIENT, [sys.executable, "-P", "-m", PROGRAM]))
         channel.send(self._greeting(cluster))
         serving = self._spawn(channel.serve(self._handlers(), self._spawn))
@@ -209,7 +208,7 @@ class ScenarioLoad(Load):
             return {"ending": "failed" if self._is_set_up.is_set() else "broken", "text": text}
         return {"ending": "broken", "text": "its process ended early; its output is in logs/clients/clients.log"}
 
-    def _greeting(self, cluster: StartsClients) -> dict[str, Any]:
+    def _greeting(self, cluster: Cluster) -> dict[str, Any]:
         nodes = self._experiment.system.nodes
         return {
             "scenario": self._scenario.model_dump(),

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from splitbrain.harness.basics.errors import HarnessError, NodeError
-from splitbrain.harness.contracts.abilities import IDLE_NS, as_running, changes_of, probing, state_pacer
-from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, RunsCommands
+from splitbrain.harness.contracts.abilities import IDLE_NS, as_running, probing, state_pacer
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import Command, Exit, HealthCheck, SystemNode
 from splitbrain.harness.faults.injector import InForce
@@ -150,7 +150,6 @@ class HealthObserver:
         return "", ""
 
     async def _run(self, node: str, check: HealthCheck) -> tuple[str, str]:
-        assert isinstance(self._cluster, RunsCommands), "the health check has run during the start"
         command = check.command if isinstance(check.command, Command) else check.command(self._cluster.place(node))
         try:
             finished = await self._cluster.execute(node, replace(command, timeout_s=command.timeout_s or _LIMIT_S))
@@ -169,7 +168,7 @@ class HealthObserver:
         return self._cluster.processes is None or (await self._cluster.processes.alive())[node]
 
     async def _exits(self, node: str) -> list[Exit]:
-        exits = await self._cluster.exits() if isinstance(self._cluster, ReportsExits) else ()
+        exits = await self._cluster.exits()
         return [one for one in exits if one.node == node]
 
     async def _accepts(self, node: str) -> bool:
@@ -250,7 +249,7 @@ class Watchdog:
         self._restart = restart
         self._down: dict[str, _Down] = {}
         self._over = False
-        self._changes = changes_of(cluster)
+        self._changes = cluster.changes
 
     async def watch(self) -> None:
         pacer = state_pacer(self._cluster, self._in_force.changed)
@@ -416,7 +415,6 @@ class Liveness:
         name = self._node.name
         if self._in_force.held(name):
             return None
-        assert isinstance(self._cluster, RunsCommands), "the health check has run during the start"
         command = check.command if isinstance(check.command, Command) else check.command(self._cluster.place(name))
         try:
             finished = await self._cluster.execute(name, replace(command, timeout_s=command.timeout_s or _TIMEOUT_S))

@@ -16,17 +16,14 @@ from splitbrain.harness.clusters.linux.limits import Usage
 from splitbrain.harness.contracts.abilities import (
     IDLE_NS,
     NOISE,
-    AddsNoise,
     Pacer,
     Place,
-    changes_of,
     is_noisy,
     state_pacer,
 )
-from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, SupervisedCluster
-from splitbrain.harness.contracts.quotas import MeasuresUsage, Quotas
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.system import Exit, System, SystemNode
-from splitbrain.harness.contracts.target import ReadsSdkOutput
 from splitbrain.harness.faults.injector import FaultInjector, InForce
 from splitbrain.harness.faults.timing import POLL_NS, Until
 from splitbrain.harness.generators import Generator, nemesis, sleep
@@ -66,7 +63,7 @@ class SdkObserver:
     suspend faults, each as the time of the request and the duration, in nanoseconds.
     """
 
-    def __init__(self, cluster: ReadsSdkOutput, journal: Journal, *, expects_messages: bool) -> None:
+    def __init__(self, cluster: Cluster, journal: Journal, *, expects_messages: bool) -> None:
         self._cluster = cluster
         self._journal = journal
         self._seen: set[tuple[Any, ...]] = set()
@@ -133,7 +130,7 @@ class Monitors:
         self._patience_s = patience_s(experiment)
         self._cluster = cluster
         self._in_force = in_force
-        self._changes = changes_of(cluster)
+        self._changes = cluster.changes
         self.poll_ns = IDLE_NS if self._changes else POLL_NS
         self._spawn_silently = spawn
         target = experiment.target
@@ -141,7 +138,7 @@ class Monitors:
         self.awaits_setup = experiment.load.uses_sdk and self.suite.awaits_setup
         self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self.awaits_setup)
         self.sdk: SdkObserver | None = None
-        if isinstance(cluster, ReadsSdkOutput):
+        if cluster.runs_programs:
             self.sdk = SdkObserver(cluster, journal, expects_messages=experiment.load.uses_sdk)
         self._experiment, self._journal = experiment, journal
         self._expects_faults = experiment.may_have_faults
@@ -290,7 +287,7 @@ class ExitObserver:
 
     def __init__(self, cluster: Cluster, system: System, journal: Journal, epoch_ns: int, awaits_setup: bool) -> None:
         self._cluster = cluster
-        self._reporter = cluster if isinstance(cluster, ReportsExits) else None
+        self._reporter = cluster if cluster.reports_exits else None
         self._system = system
         self._journal = journal
         self._epoch_ns = epoch_ns
@@ -368,7 +365,7 @@ class Noise:
 
     def __init__(self, experiment: Experiment, cluster: Cluster, journal: Journal) -> None:
         is_wanted = is_noisy(experiment.plan.cluster.options)
-        self._cluster = cluster if is_wanted and isinstance(cluster, AddsNoise) else None
+        self._cluster = cluster if is_wanted and cluster.is_supervised else None
         self._streams = experiment.load_streams
         self._secrets = experiment.confidential.masks.texts
         self._journal = journal
@@ -419,7 +416,7 @@ _HEALED_AT_ONCE = frozenset({Effect.CUTS, Effect.DEGRADES, Effect.PAUSES, Effect
 
 
 def is_in_real_time(experiment: Experiment) -> bool:
-    return experiment.plan.cluster.name != "sim" and not issubclass(experiment.cluster_class, SupervisedCluster)
+    return experiment.plan.cluster.name != "sim" and not experiment.cluster_class.is_supervised
 
 
 async def watch_timers(journal: Journal) -> None:
@@ -464,12 +461,12 @@ _KEPT_BYTES = 1 << 20
 @asynccontextmanager
 async def within_quotas(quotas: Quotas, cluster: Cluster) -> AsyncIterator[None]:
     """Kills a node that exceeds a quota, and interrupts the block with `QuotaExceeded`."""
-    if not isinstance(cluster, MeasuresUsage):
+    if (usage_of := cluster.usage) is None:
         yield
         return
 
     async def check() -> None:
-        for node, fields in (await cluster.usage(quotas.files)).items():
+        for node, fields in (await usage_of(quotas.files)).items():
             if quota := resource_limits.exceeded_by(usage := Usage(**fields), quotas):
                 with suppress(HarnessError, OSError):
                     await (cluster.processes.kill([node]) if cluster.processes else asyncio.sleep(0))

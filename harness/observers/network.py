@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.basics.errors import HarnessError, UsageError
-from splitbrain.harness.contracts.abilities import CountsContacts, DisruptsDependencies, ProvidesCapacity
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.system import CommandService, LineService, SystemNode
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run import UnconnectedDocument
@@ -108,9 +107,9 @@ _OWN_NAMES = dict.fromkeys(("HOSTNAME", "NAME", "NODES"), "")
 
 async def record_if_unconnected(experiment: Experiment, cluster: Cluster, folder: RunFolder) -> None:
     """Writes the finding to the run's folder. Writes nothing if a contact may have gone unseen."""
-    network: object = cluster.network
+    network = cluster.network
     members = _members(experiment)
-    if len(members) < 2 or not isinstance(network, CountsContacts) or _has_other_channel(experiment, members):
+    if len(members) < 2 or network is None or _has_other_channel(experiment, members):
         return
     names = [node.name for node in members]
     try:
@@ -132,14 +131,14 @@ def _all_apart(experiment: Experiment) -> Unconnected:
     return Unconnected(tuple(names), are_copies, _remedy(experiment, members, are_copies=are_copies))
 
 
-async def _behind_proxies(experiment: Experiment, network: object, contacts: Set[_Link]) -> Unconnected | None:
+async def _behind_proxies(experiment: Experiment, network: Network, contacts: Set[_Link]) -> Unconnected | None:
     """Returns copies that have only ever answered. A contact has no direction, because a reply is one too."""
     for copies in _groups_of_copies(experiment):
         names = {node.name for node in copies}
         partners = {node for link in contacts if not names.isdisjoint(link) for node in link} - names
         if not partners or any(names.issuperset(link) for link in contacts):
             continue
-        calls = await network.dependencies() if isinstance(network, DisruptsDependencies) else ()
+        calls = await network.dependencies()
         callers = {caller for caller, callee in calls if callee in names}
         if partners <= callers and not any(caller in names for caller, _ in calls):
             remedy = _remedy_behind_proxy(experiment, copies)
@@ -222,7 +221,7 @@ class Capacities:
         self._system = experiment.system
         self._capacities = capacity.of_nodes(self._system)
         is_wanted = self._capacities or any(map(claims_share, experiment.claims))
-        self._cluster = cluster if is_wanted and isinstance(cluster, ProvidesCapacity) else None
+        self._cluster = cluster if is_wanted and cluster.is_simulated else None
         self._journal = journal
         self._epoch_ns = epoch_ns
 

@@ -14,7 +14,7 @@ from pydantic import BeforeValidator
 from splitbrain.harness.basics.errors import PlanError
 from splitbrain.harness.basics.text import did_you_mean, name_list
 from splitbrain.harness.basics.yaml_files import Document
-from splitbrain.harness.contracts.abilities import ProvidesCapacity
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import System
 
 FIELD = "capacity"
@@ -90,9 +90,9 @@ def check_names(capacity: Mapping[str, float], system: System, origin: Origin) -
             raise origin.error(f"there is no role or node {name!r}: {hint}", name)
 
 
-def check_cluster(system: System, cluster: type, cluster_name: str, origin: Origin) -> None:
+def check_cluster(system: System, cluster: type[Cluster], cluster_name: str, origin: Origin) -> None:
     """Raises `PlanError` if a node has a capacity that the cluster cannot provide."""
-    if of_nodes(system) and not issubclass(cluster, ProvidesCapacity):
+    if of_nodes(system) and not cluster.is_simulated:
         raise origin.error(
             f"cluster {cluster_name} cannot provide a capacity: use `sim`, or set `capacity: {{}}` in the plan"
         )

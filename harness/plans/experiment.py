@@ -20,10 +20,10 @@ from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.clusters.versions import TwoVersions
 from splitbrain.harness.contracts.aimed_faults import is_sweep
 from splitbrain.harness.contracts.checker import Budget, Claim, Expectation, checker_attributes
-from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import IN_TEST, Nemesis
 from splitbrain.harness.contracts.protocol import PROBE
-from splitbrain.harness.contracts.system import DelaysLinks, Layout, System, system_of
+from splitbrain.harness.contracts.system import Layout, System, system_of
 from splitbrain.harness.contracts.target import Successor, Target
 from splitbrain.harness.contracts.workload import LoadTraits, Workload, traits_of
 from splitbrain.harness.history.faults import family_of, fault_spans
@@ -95,7 +95,7 @@ class Experiment:
     @property
     def needs(self) -> frozenset[str]:
         """The capabilities with which the cluster must be created. A simulated probe may count the nodes' syncs."""
-        counts_syncs = self.plan.workload.name == PROBE and issubclass(self.cluster_class, SupervisedCluster)
+        counts_syncs = self.plan.workload.name == PROBE and self.cluster_class.is_supervised
         of_probe = frozenset(["disk-slow"] if counts_syncs else [])
         return of_probe.union(*(nemesis.needs for nemesis in (*self.nemeses, *self.prepared)))
 
@@ -181,9 +181,8 @@ def resolve(plan: Plan) -> Experiment:
     if (names := list(target.node_names or ())) != list(plan.names):
         plan = plan.model_copy(update={"names": names})
     with about("cluster"):
-        found: Any = cluster_class(plan.cluster, target)
-        if isinstance(found, ChecksOptions):
-            found.check_options(plan.node_names, plan.cluster.options)
+        found = cluster_class(plan.cluster, target)
+        found.check_options(plan.node_names, plan.cluster.options)
     _check_cluster(plan, target, offer.nodes_needed)
     with about("target"):
         system = system_of(target, plan.node_names)
@@ -239,7 +238,7 @@ def resolve(plan: Plan) -> Experiment:
     def cluster(run_id: str) -> Cluster:
         def with_nodes(nodes: Sequence[str]) -> Any:
             created = call_factory(found, plan.cluster, nodes=nodes, streams=load, run_id=run_id)
-            if isinstance(created, DelaysLinks) and (delays := layout.delays_ms()):
+            if created.delay_links and (delays := layout.delays_ms()):
                 created.delay_links(delays)
             return created
 
@@ -289,9 +288,9 @@ def _with_capacities(plan: Plan, system: System, cluster: type[Cluster]) -> Syst
 
 def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:
     """Checks and returns the plan's layout. On a real network, the regions are only labels."""
-    is_real = getattr(cluster, "has_real_network", False)
+    is_real = cluster.has_real_network
     layout = regions.layout_of(plan.regions, system, needs_round_trips=not is_real)
-    if layout.delays_ms() and not is_real and not issubclass(cluster, DelaysLinks):
+    if layout.delays_ms() and not is_real and cluster.delay_links is None:
         with about("cluster", "regions"):
             raise Unsupported(
                 f"cluster {plan.cluster.name} cannot delay the links between regions: use the cluster `sim`"
@@ -306,7 +305,7 @@ def _with_workload(plan: Plan, layout: Layout, system: System, cluster: type[Clu
     if "concurrency" in plan.model_fields_set or not traits_of(workload).has_clients:
         return plan, workload
     if rate is not None:
-        are_free = plan.cluster.name == "sim" and not issubclass(cluster, SupervisedCluster)
+        are_free = plan.cluster.name == "sim" and not cluster.is_supervised
         concurrency = loads.clients_needed(plan, rate, layout, len(system.serving), are_free=are_free)
     elif len(system.serving) > plan.concurrency:
         concurrency = len(system.serving)

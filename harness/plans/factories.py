@@ -18,7 +18,7 @@ from splitbrain.harness.basics.options import options_of
 from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.basics.units import duration_s
-from splitbrain.harness.contracts.cluster import Cluster, HasKinds, SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster, load_cluster
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.system import CommandService, Daemon, LineService, system_of
 from splitbrain.harness.contracts.target import Successor, Target
@@ -198,13 +198,13 @@ def cluster_class(part: PluginSpec, target: Target) -> type[Cluster]:
 
     Raises `UnknownName`, or `Unsupported` if the cluster cannot run the target's nodes.
     """
-    loaded: Any = plugins.load("clusters", part.name)
+    loaded = load_cluster(part.name)
     if part.name not in (allowed := clusters_of(target)):
         raise Unsupported(f"cluster {part.name} cannot run the nodes of {target.name}: use one of {name_list(allowed)}")
     service = getattr(target, "service", None)
     if isinstance(service, LineService) and not service.argv[0]:
         raise UsageError(f"{target.name} needs a program: splitbrain maelstrom test -w echo --bin PROGRAM")
-    found: type[Cluster] = loaded.kind_for(target, part.options) if isinstance(loaded, HasKinds) else loaded
+    found = loaded.kind_for(target, part.options)
     if needs := linux_needs(part.name, found, target):
         invocation.announce_need(needs, only_to_run=True)
     return found
@@ -212,7 +212,7 @@ def cluster_class(part: PluginSpec, target: Target) -> type[Cluster]:
 
 def linux_needs(name: str, cluster: type[Cluster], target: Target) -> invocation.Needs | None:
     """Returns what a Linux container would need to run a target on a cluster, or None if any system can run it."""
-    if name not in invocation.LINUX_CLUSTERS or (name == "sim" and not issubclass(cluster, SupervisedCluster)):
+    if name not in invocation.LINUX_CLUSTERS or (name == "sim" and not cluster.is_supervised):
         return None
     service = getattr(target, "service", None)
     if not isinstance(service, CommandService):

@@ -22,7 +22,7 @@ from splitbrain.harness.batch.judged_run import Job, Keep
 from splitbrain.harness.batch.pool import local_processors
 from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.documents.gate import CaseDocument
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.gate import baseline, claims_file, document, scheduler, wording
@@ -194,7 +194,7 @@ class StartCluster:
         """Starts the cluster, runs `story(cluster)` and returns the result. Exceptions from `story` propagate."""
         # A plan needs an expectation. Every workload supports `availability`, and this fixture never checks it.
         experiment = _admitted(with_overrides({**self._fields, "expect": ["availability"]}, fields, Path.cwd()))
-        if issubclass(experiment.cluster_class, SupervisedCluster):
+        if experiment.cluster_class.is_supervised:
             raise Unsupported(
                 f"the `cluster` fixture cannot simulate the real programs of {experiment.plan.target.name}: use the "
                 '`system` fixture (docs/scenarios.md), or add cluster="docker" or cluster="process" to the marker'

@@ -66,7 +66,6 @@ class Executed:
 def execute_scenario(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) -> Executed:
     """Executes and judges a run. Without `runs_root`, it is never kept. Raises `UsageError` for an invalid plan."""
     # The user's session imports this module for `Executed`, and needs none of these.
-    from splitbrain.harness.contracts.cluster import SupervisedCluster
     from splitbrain.harness.explaining import cause
     from splitbrain.harness.explaining.runs import explain, with_finding
     from splitbrain.harness.plans.admission import refuse_unused_options
@@ -110,7 +109,7 @@ def execute_scenario(fields: Mapping[str, Any], runs_root: Path | None, keeps_al
             observed=dict(result.get("observed", {})) if result else {},
             warnings=_idle_faults(outcome.faults) if outcome.verdict is Verdict.PASS else [],
             is_expected=is_expected,
-            is_simulated=issubclass(run.experiment.cluster_class, SupervisedCluster),
+            is_simulated=run.experiment.cluster_class.is_supervised,
         )
 
 

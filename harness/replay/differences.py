@@ -13,7 +13,6 @@ from tempfile import TemporaryDirectory
 
 from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.clusters.programs.configuration import HARNESS, View
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.documents.commands import DifferenceDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
@@ -217,7 +216,7 @@ def compare_executions(experiment: Experiment, run: RunFolder, progress: Progres
     If the run has no trace yet, it is replayed twice and the first trace is stored. Raises `Unsupported` unless the run
     is a simulation of real programs, and the errors of `simulate`.
     """
-    if not issubclass(experiment.cluster_class, SupervisedCluster):
+    if not experiment.cluster_class.is_supervised:
         raise Unsupported("system calls can be traced only for real programs in the simulator")
     admit(experiment)
     if not run.trace.exists():

@@ -14,7 +14,6 @@ from tempfile import TemporaryDirectory
 from splitbrain.harness.basics.errors import ClusterError, NodeError, Unsupported, UsageError
 from splitbrain.harness.basics.text import no_such
 from splitbrain.harness.basics.units import format_duration
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.system import Finished
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
@@ -29,7 +28,7 @@ from splitbrain.harness.running.admission import admit
 from splitbrain.harness.running.lifecycle import Progress, Question, answer_in
 from splitbrain.harness.running.simulation import simulate
 from splitbrain.harness.traffic.messages import Message
-from splitbrain.harness.traffic.recording import Tapped, Transcript
+from splitbrain.harness.traffic.recording import Transcript
 
 HISTORY, MESSAGES, LOGS = "history.jsonl", "messages.txt", "logs"
 
@@ -65,7 +64,7 @@ def save_snapshot(
     time. Raises `Unsupported` for a run on a real cluster, and `ClusterError` if the replay diverges.
     """
     experiment = resolve(stored.plan_to_repeat(run))
-    if not issubclass(experiment.cluster_class, Tapped | SupervisedCluster):
+    if not experiment.cluster_class.is_simulated:
         raise Unsupported(
             f"a run on the cluster {experiment.plan.cluster.name} cannot be replayed to a given time, because it is "
             "not deterministic: run the same plan in the simulator with --cluster sim"
@@ -105,7 +104,7 @@ def save_snapshot(
 
 
 def _check_core_nodes(experiment: Experiment, nodes: Sequence[str]) -> None:
-    if nodes and not issubclass(experiment.cluster_class, SupervisedCluster):
+    if nodes and not experiment.cluster_class.is_supervised:
         raise Unsupported("the nodes of this run are Python objects, so they have no core files")
     if unknown := [node for node in nodes if node not in experiment.plan.node_names]:
         raise UsageError(no_such("node", unknown[0], experiment.plan.node_names))
@@ -136,7 +135,7 @@ def _repeat(
 
     For real programs, also copies the data directories and logs to `folder`.
     """
-    if not issubclass(experiment.cluster_class, SupervisedCluster):
+    if not experiment.cluster_class.is_supervised:
         return Listener(transcript, at_ns, experiment, math.inf, progress).follow(history, run.path.name)
     return repeat_with_copies(experiment, run, history, transcript, at_ns, folder, progress, core_nodes)
 
@@ -154,7 +153,7 @@ def ask(run: RunFolder, at_s: float, node: str, argv: Sequence[str], progress: P
     `ClusterError` if the replay diverges.
     """
     experiment = resolve(stored.plan_to_repeat(run))
-    if not issubclass(experiment.cluster_class, SupervisedCluster):
+    if not experiment.cluster_class.is_supervised:
         raise Unsupported("--exec needs a run of real programs in the simulator")
     if node not in experiment.plan.node_names:
         raise UsageError(no_such("node", node, experiment.plan.node_names))

@@ -9,7 +9,6 @@ from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.abilities import AIMED_FAULTS, CLOCK_RATE, EXCHANGES
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, Nemesis
-from splitbrain.harness.contracts.system import DelaysLinks
 from splitbrain.harness.faults.schedules import first_start_s
 from splitbrain.harness.history.faults import STOPPING, Effect, description_of
 from splitbrain.harness.images import downloads
@@ -91,7 +90,7 @@ def admit(experiment: Experiment) -> None:
     cluster, capabilities = experiment.plan.cluster.name, experiment.cluster_class.probe()
     if reason := capabilities.get("available"):
         raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
-    has_distances = issubclass(experiment.cluster_class, DelaysLinks) and experiment.layout.delays_ms()
+    has_distances = experiment.cluster_class.delay_links and experiment.layout.delays_ms()
     if has_distances and (reason := capabilities.get("delay")):
         raise Unsupported(f"cluster {cluster} cannot delay the links between regions here: {reason}")
     for nemesis in (*experiment.nemeses, *experiment.prepared):

@@ -15,7 +15,6 @@ from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Checker, Claim, Result, checker_attributes
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.nemesis import leftover_notes
 from splitbrain.harness.contracts.target import (
     OUTDATED_PROBE,
@@ -446,7 +445,7 @@ def _outdated_probe(experiment: Experiment) -> str:
 
 
 def _mild_crashes(experiment: Experiment, history: History) -> str:
-    if experiment.recording.has_systematic_crashes or not issubclass(experiment.cluster_class, SupervisedCluster):
+    if experiment.recording.has_systematic_crashes or not experiment.cluster_class.is_supervised:
         return ""
     cutting = {
         nemesis.family for nemesis in (*experiment.nemeses, *experiment.prepared) if "power-loss" in nemesis.needs

@@ -17,9 +17,8 @@ from typing import Any, Protocol, cast
 
 from splitbrain.harness.basics.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.basics.randomness import BranchingStreams
-from splitbrain.harness.contracts.abilities import ImitatedClocks, Pacer, Signal, changes_of
-from splitbrain.harness.contracts.cluster import Cluster, Reseeds, RunsCommands, SupervisedCluster
-from splitbrain.harness.contracts.quotas import EnforcesQuotas
+from splitbrain.harness.contracts.abilities import Pacer, Signal
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import Command, Finished
 from splitbrain.harness.contracts.workload import effects_of
 from splitbrain.harness.documents.run_directory import Epoch, RunFolder
@@ -99,8 +98,7 @@ def run_on_cluster(
     Raises `HarnessError` for failures outside the target. The partial history is retained.
     """
     cluster = experiment.cluster(folder.path.name)
-    if isinstance(cluster, EnforcesQuotas):
-        cluster.enforce(experiment.plan.quotas_of_run)
+    cluster.enforce(experiment.plan.quotas_of_run)
     try:
         recorder = Recorder(str(folder.history))
     except OSError as problem:
@@ -134,7 +132,7 @@ class _Lifecycle:
 
     async def record(self) -> None:
         """Starts the system, runs the phases and tears the cluster down."""
-        is_set_up = self.experiment.plan.reuse_disks is True and isinstance(self.cluster, SupervisedCluster)
+        is_set_up = self.experiment.plan.reuse_disks is True and self.cluster.is_supervised
         system = replace(self.experiment.system, setup=()) if is_set_up else self.experiment.system
         running = RunningSystem(self.experiment, self.cluster, system=system)
         injectors: list[FaultInjector] = []  # until the system runs, a failed heal would only hide why it does not
@@ -160,7 +158,7 @@ class _Lifecycle:
         epoch = self.cluster.now()
         self.folder.write_epoch(Epoch(epoch, time.time_ns()))
         on_event = self.progress.event if self.progress else None
-        changes, flushes = changes_of(self.cluster), Pacer()
+        changes, flushes = self.cluster.changes, Pacer()
         if changes:
             recorded = Signal()
             on_event, flushes = _announcing(on_event, recorded), Pacer(recorded)
@@ -340,8 +338,8 @@ class _Lifecycle:
             raise (HealError if len(problems) == unhealed else HarnessError)("; ".join(problems))
 
     async def _collect_clock_flaws(self) -> None:
-        clocks: object = self.cluster.clocks
-        if isinstance(clocks, ImitatedClocks) and (epoch := self.folder.epoch()):
+        clocks = self.cluster.clocks
+        if clocks and (epoch := self.folder.epoch()):
             asked_ns = self.cluster.now() - epoch.cluster_ns  # a slow answer makes a flaw seem earlier, never later
             flaws = {
                 f"on {node}, {flaw}": asked_ns - round(age_s * 1e9)
@@ -423,7 +421,6 @@ def question_in(folder: RunFolder) -> Question | None:
 
 async def answer_question(question: Question, cluster: Cluster, folder: RunFolder, now: Callable[[], int]) -> None:
     """Runs a question's command at its time, and stores the answer."""
-    assert isinstance(cluster, RunsCommands), "questions are put only to real programs"
     await asyncio.sleep((question.at_ns - now()) / 1e9)
     try:
         command = Command(tuple(question.argv), timeout_s=question.timeout_s)
@@ -440,5 +437,4 @@ async def branch_seed(experiment: Experiment, cluster: Cluster, now: Callable[[]
     assert isinstance(streams, BranchingStreams), "`resolve` gives such a plan these streams"
     await asyncio.sleep(point.at - now() / 1e9)
     streams.reseed(point.load_seed)
-    if isinstance(cluster, Reseeds):
-        cluster.reseed(point.load_seed)
+    cluster.reseed(point.load_seed)

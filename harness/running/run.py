@@ -22,7 +22,6 @@ from splitbrain.harness.basics import invocation, plugins
 from splitbrain.harness.basics.errors import HarnessError, HealError, NodeError, QuotaExceeded, UsageError, explaining
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts import client
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.protocol import ACCEPTED, PROBE
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.documents import reading
@@ -397,7 +396,7 @@ def record(
     """Records the history in `folder`. For simulated programs, the harness runs inside the simulation."""
     client.remember_token("")
     experiment.target.build()
-    if not issubclass(experiment.cluster_class, SupervisedCluster):
+    if not experiment.cluster_class.is_supervised:
         with with_packages(experiment) as ready:
             return run_on_cluster(ready, folder, progress, watched)
     return run_in_simulation(experiment, folder, progress)

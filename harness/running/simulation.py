@@ -29,7 +29,6 @@ from splitbrain.harness.clusters.linux.services import CLIENTS_FOLDER as CLIENTS
 from splitbrain.harness.clusters.programs.cluster import collect_logs
 from splitbrain.harness.clusters.programs.configuration import CACHE, DATA, OWN_MODULES, SDK, View
 from splitbrain.harness.clusters.programs.supervisor import Supervisor, providing_layers, take_folder
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.system import system_of
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -195,7 +194,7 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
     overtime_s = _commands_s(experiment) + load_class(experiment.workload).overtime_s(experiment)
     overtime_s += plan.failover_waits * failover_wait_s(plan, experiment.target)
     cluster = experiment.cluster(inner_harness.RUN.name)
-    assert isinstance(cluster, SupervisedCluster), "only supervised clusters are simulated this way"
+    assert cluster.is_supervised, "only supervised clusters are simulated this way"
     cached_code.write(home)
     configuration = cluster.configuration(
         home,

@@ -15,9 +15,6 @@ from splitbrain.harness.contracts.abilities import state_pacer
 from splitbrain.harness.contracts.cluster import (
     Cluster,
     Processes,
-    ReportsExits,
-    RunsCommands,
-    Signals,
     starts_by_heals_ns,
 )
 from splitbrain.harness.contracts.system import (
@@ -77,7 +74,7 @@ class Restarts:
 
     async def look(self) -> None:
         """Handles the process exits that occurred since the previous call."""
-        exits = await self._cluster.exits(self._seen) if isinstance(self._cluster, ReportsExits) else ()
+        exits = await self._cluster.exits(self._seen)
         self._seen += len(exits)
         for ended in exits:
             self._handle(ended)
@@ -263,7 +260,7 @@ class Startup:
                 raise
 
     async def _await_completion(self, node: str) -> None:
-        if not isinstance(self._cluster, ReportsExits) or self._cluster.processes is None:
+        if not self._cluster.reports_exits or self._cluster.processes is None:
             raise Unsupported(f"cluster {self._cluster.name} cannot detect when {node} has completed")
         while not (self._has_finished(node) and not (await self._cluster.processes.alive())[node]):
             if not self._left_s():
@@ -312,7 +309,7 @@ class Startup:
             await asyncio.sleep(LOOK_S)
 
     async def _exits_of(self, node: str) -> list[Exit]:
-        exits = await self._cluster.exits() if isinstance(self._cluster, ReportsExits) else ()
+        exits = await self._cluster.exits()
         return [ended for ended in exits if ended.node == node]
 
     async def _not_started(self, node: str, problem: str) -> NodeError:
@@ -341,18 +338,13 @@ class Startup:
             step.receive(finished.output)
 
     def _placed(self, node: str, command: PlacedCommand) -> Command:
-        return command if isinstance(command, Command) else command(self._commands().place(node))
-
-    def _commands(self) -> RunsCommands:
-        if not isinstance(self._cluster, RunsCommands):
-            raise Unsupported(f"cluster {self._cluster.name} cannot run health checks and setup steps on its nodes")
-        return self._cluster
+        return command if isinstance(command, Command) else command(self._cluster.place(node))
 
     async def _attempt(self, node: str, command: Command) -> Finished:
         """Runs a command, with the remaining startup time as its timeout. At least one second is assumed to remain."""
         limit_s = min(command.timeout_s or float("inf"), max(self._left_s(), 1.0))
         try:
-            return await self._commands().execute(node, replace(command, timeout_s=limit_s))
+            return await self._cluster.execute(node, replace(command, timeout_s=limit_s))
         except NodeError as problem:  # the node may be waiting for its restart
             return Finished(1, str(problem))
 
@@ -462,7 +454,7 @@ class CrashLoops:
         return next(iter(looping.values())) if tried_until_s >= self._calm_since_s + CALM_S else None
 
     async def _add_exits(self) -> None:
-        exits = await self._cluster.exits(self._seen) if isinstance(self._cluster, ReportsExits) else ()
+        exits = await self._cluster.exits(self._seen)
         self._seen += len(exits)
         for ended in exits:
             loop = self._loops.pop(ended.node, None)
@@ -586,7 +578,7 @@ async def _set_up_and_stop(experiment: Experiment, cluster: Cluster) -> None:
         await running.start_nodes()
         await asyncio.sleep(_INITIALIZING_S)
     await running.stop_restarting()
-    if isinstance(processes := cluster.processes, Signals):
+    if processes := cluster.processes:
         for node in reversed(system.nodes):
             await processes.signal(node.name, node.stop_signal, node.stop_grace_s, main_only=bool(node.container))
             await processes.kill([node.name])

@@ -14,7 +14,6 @@ from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import NO_CLAIM, Claim
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.workload import Workload, traits_of
 from splitbrain.harness.documents.comparison import HighestLoads
 from splitbrain.harness.history.answers import client_answers
@@ -436,7 +435,7 @@ def contended_loads(workload: Workload) -> list[dict[str, Any]]:
 def for_measuring(plan: Plan) -> Plan:
     """Returns the plan with fixed arrivals, and without thread stalls unless it asks for them."""
     cluster = plan.cluster
-    runs_programs = issubclass(cluster_class(cluster, make("targets", plan.target)), SupervisedCluster)
+    runs_programs = cluster_class(cluster, make("targets", plan.target)).is_supervised
     if runs_programs and not any(option.startswith("stall_") for option in cluster.options):
         cluster = PluginSpec(name=cluster.name, options=cluster.options | {"stall_reads": 0})
     return plan.model_copy(update={"arrivals": "fixed", "cluster": cluster})

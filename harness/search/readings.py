@@ -10,7 +10,7 @@ from typing import Literal
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.clusters.sim.cluster import SimCluster
-from splitbrain.harness.contracts.abilities import Dependency, DisruptsDependencies
+from splitbrain.harness.contracts.abilities import Dependency
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import is_led
 from splitbrain.harness.contracts.system import System
@@ -125,8 +125,8 @@ class Instruments:
         return cluster
 
     async def _inspect(self, cluster: Cluster) -> None:
-        network: object = cluster.network
-        if isinstance(network, DisruptsDependencies):
+        network = cluster.network
+        if network:
             self._links = [{"caller": caller, "callee": callee} for caller, callee in await network.dependencies()]
         self._timers_s = getattr(cluster, "timers_s", {})
         # The runtime of a real program reads the wall clock for its logs, whether or not the program depends on it.

@@ -14,7 +14,7 @@ from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.contracts.aimed_faults import FAILED_CALL
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import NodeService, System, system_of
 from splitbrain.harness.contracts.target import Target, Trial
 from splitbrain.harness.contracts.workload import LOST_WRITES
@@ -95,7 +95,7 @@ class SearchSpace:
     revealing: Mapping[str, Sequence[JsonObject]] = field(default_factory=dict)
     timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
     variants: Sequence[JsonObject] = ()
-    cluster: type | None = None
+    cluster: type[Cluster] | None = None
     system: System | None = None
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
     claims: Sequence[Claim] = ()
@@ -117,7 +117,7 @@ class SearchSpace:
     @property
     def runs_programs(self) -> bool:
         """Whether the runs simulate real programs, which takes far more CPU time than simulating Python objects."""
-        return self.cluster is not None and issubclass(self.cluster, SupervisedCluster)
+        return self.cluster is not None and self.cluster.is_supervised
 
     def system_with(self, nodes: int) -> System:
         """Returns the system's nodes and roles. `nodes` applies if their number is not fixed."""
@@ -214,8 +214,8 @@ def menu(
         is_standalone=bool(offer.standalone)
         and not bounds.nodes
         and not (only and only.expect.name == "replicas-agree"),
-        reuses_disks=bool(target.reuse_disks) and issubclass(cluster_type, SupervisedCluster),
-        may_reuse_disks=target.reuse_disks is None and issubclass(cluster_type, SupervisedCluster),
+        reuses_disks=bool(target.reuse_disks) and cluster_type.is_supervised,
+        may_reuse_disks=target.reuse_disks is None and cluster_type.is_supervised,
         large_values=[name for name in large_value_workloads(target) if name in regimes],
         can_inject=injectable,
         refusal=injectable.refusal,

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from heapq import heappush, heappushpop
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Protocol, TextIO, runtime_checkable
+from typing import TYPE_CHECKING, Any, TextIO
 from urllib.parse import unquote
 
 from splitbrain.harness.basics.json_types import Json, JsonObject
@@ -31,7 +31,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_files import MessagesHeader, SceneLine
 from splitbrain.harness.history.operation import Operation, Type
-from splitbrain.harness.traffic.messages import BODY_CHARS_MAX, NAME_CHARS_MAX, Fate, Message, MessageObserver
+from splitbrain.harness.traffic.messages import BODY_CHARS_MAX, NAME_CHARS_MAX, Fate, Message
 from splitbrain.harness.verdicts.witness import invocations_of
 
 if TYPE_CHECKING:
@@ -314,15 +314,6 @@ class _Candidates:
 
     def _heap(self, about: bool) -> tuple[list[_Ranked], int]:
         return (self.about, MESSAGES_MAX) if about else (self.others, OTHERS_MAX)
-
-
-@runtime_checkable
-class Tapped(Protocol):
-    """A cluster that can report its network messages."""
-
-    def tap(self, tap: MessageObserver) -> None:
-        """Reports all later messages to `tap`, without changing the run. Must be called before `run`."""
-        ...
 
 
 # The writer and reader of messages.jsonl, which holds the network messages sent around the time of each violation.

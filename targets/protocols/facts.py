@@ -17,7 +17,7 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from splitbrain.harness.basics.errors import NodeError, UsageError
 from splitbrain.harness.basics.text import printable
-from splitbrain.harness.contracts.abilities import CountsSyncs, SyncCount
+from splitbrain.harness.contracts.abilities import SyncCount
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Disks, Impairment
 from splitbrain.harness.contracts.protocol import Servers
@@ -134,9 +134,9 @@ def reading(client: Callable[[], Client]) -> Reader:
 
 async def observed_syncs(servers: Servers, nodes: Sequence[str], writer: Writer) -> Mapping[str, str]:
     """Returns the fact `SYNCS` of each node, or nothing if the cluster cannot tell or the writes fail."""
-    disks: object = servers.cluster.disks
+    disks = servers.cluster.disks
     write = partial(_write_once, writer)
-    if not isinstance(disks, CountsSyncs) or not await _begins(write):
+    if not (disks and servers.cluster.is_supervised) or not await _begins(write):
         return {}
     syncs = await _syncs_during_writes(disks, write)
     if syncs is None:
@@ -177,7 +177,7 @@ def _by_file(counts: Sequence[SyncCount]) -> Counter[str]:
     return sum((Counter({counted.file: counted.count}) for counted in counts), Counter[str]())
 
 
-async def _syncs_during_writes(disks: CountsSyncs, write: Write) -> _Syncs | None:
+async def _syncs_during_writes(disks: Disks, write: Write) -> _Syncs | None:
     """Returns None if a write fails.
 
     The writes follow each other closely, so that a server which syncs at short intervals combines some of them. Each

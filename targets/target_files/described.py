@@ -18,7 +18,7 @@ from splitbrain.harness.basics.errors import NodeError, Unsupported, UsageError
 from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.contracts.checker import Claim, Expectation
 from splitbrain.harness.contracts.client import Client, SentRequest, SyncClient, remember_token
-from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.system import Command, CommandService, Place, SetupStep, System, SystemNode, system_of
 from splitbrain.harness.contracts.target import (
@@ -276,7 +276,7 @@ class Described(node_control.NodeAccess):
         Raises `Unsupported` if the client is a program or a Python class, and the cluster cannot start client programs.
         """
         if self._api and workload == API:
-            host = cluster.address(node) if isinstance(cluster, StartsClients) else node
+            host = cluster.address(node) if cluster.runs_programs else node
             return self._api.client(self._connection(cluster, node), f"{host}:{self.port_of(node)}")
         if self._protocol:
             return self._protocol.client(workload, cluster, node)
@@ -303,7 +303,7 @@ class Described(node_control.NodeAccess):
         described = self._fields.client
         if described.http is not None:
             return HttpClient(workload, described.http[workload], self._connection(cluster, node), results)
-        if not isinstance(cluster, StartsClients):
+        if not cluster.runs_programs:
             raise Unsupported(
                 f"cluster {cluster.name} cannot start a client program or a Python client class: use HTTP "
                 "requests, or choose --cluster sim, process or docker"
@@ -351,7 +351,7 @@ class Described(node_control.NodeAccess):
         if not isinstance(leader, Leader):
             return [node for node in cluster.nodes if node == leader]
         system = system_of(self, cluster.nodes)
-        address = cluster.address if isinstance(cluster, StartsClients) else str
+        address = cluster.address if cluster.runs_programs else str
         names = {node.name: {*node.names, address(node.name)} for node in system.nodes}
         for asked in system.serving, self._behind_proxies(system, on_any_port=bool(leader.port)):
             answers = set(filter(None, await asyncio.gather(*(self._leader(cluster, node, leader) for node in asked))))
@@ -438,8 +438,6 @@ class Described(node_control.NodeAccess):
             failure = f"{node} did not respond to GET {check.path} with 200"
             await node_control.wait_for(partial(self._get, cluster, node, check.path), failure, timeout_s, POLL_S)
         elif check.command:
-            if not isinstance(cluster, RunsCommands):
-                raise Unsupported(f"cluster {cluster.name} cannot run the command of `ready` on its nodes")
             argv = self.command(check.command, cluster.place(node)).argv
             attempt = partial(node_control.run_command, cluster, node, argv)
             await node_control.wait_for(attempt, f"{node} did not become ready", timeout_s)

@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.contracts.client import Failed, Indeterminate
-from splitbrain.harness.contracts.cluster import StartsClients
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.operation import Operation
 from splitbrain.targets.target_files.operations import completed, has_result
 
@@ -33,7 +33,7 @@ class ClientProgram:
     field while only one client is waiting.
     """
 
-    def __init__(self, cluster: StartsClients, name: str, argv: Sequence[str]) -> None:
+    def __init__(self, cluster: Cluster, name: str, argv: Sequence[str]) -> None:
         self._cluster = cluster
         self._name = name
         self._argv = argv
@@ -125,7 +125,7 @@ class Programs:
         self._one: ClientProgram | None = None
         self._starting = asyncio.Lock()
 
-    async def for_client(self, cluster: StartsClients, argv: Sequence[str]) -> tuple[int, ClientProgram]:
+    async def for_client(self, cluster: Cluster, argv: Sequence[str]) -> tuple[int, ClientProgram]:
         """Allocates a number for a new client, and starts a client program if needed.
 
         Returns the number and the program.
@@ -162,7 +162,7 @@ class LineClient:
     """
 
     def __init__(
-        self, programs: Programs, cluster: StartsClients, argv: Sequence[str], workload: str, node: dict[str, Any]
+        self, programs: Programs, cluster: Cluster, argv: Sequence[str], workload: str, node: dict[str, Any]
     ) -> None:
         self._programs = programs
         self._cluster = cluster

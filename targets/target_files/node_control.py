@@ -12,11 +12,11 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
-from splitbrain.harness.basics.errors import NodeError, Unsupported, UsageError
+from splitbrain.harness.basics.errors import NodeError, UsageError
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.contracts.abilities import replace_disk
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SentRequest, is_rejection
-from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, whole
+from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.system import Command, Place, System, system_of
 from splitbrain.harness.contracts.target import OperatorCommand, Target
 from splitbrain.harness.history.operation import Operation
@@ -153,7 +153,6 @@ class DescribedMembership:
             output = await self._run(cluster, self._fields.members)
         except (Failed, Indeterminate) as problem:
             raise NodeError(f"{self._target.name} did not report its members: {problem.error['text']}") from problem
-        assert isinstance(entire, RunsCommands), "a command has just run"
         words, system = {word.rstrip(".") for word in re.findall(r"[\w.-]+", output)}, self._system(cluster)
         addresses = entire.place(cluster.nodes[0]).addresses
         return [node for node in cluster.nodes if words & {*system.node(node).names, addresses[node]}]
@@ -189,7 +188,7 @@ class DescribedMembership:
         alive = await entire.processes.alive() if entire.processes else {}
         if (node := next(filter(alive.get, candidates), None)) is None:
             raise Failed({"type": "not-sent", "text": "no other member is running"})
-        addresses = entire.place(node).addresses if isinstance(entire, RunsCommands) else {}
+        addresses = entire.place(node).addresses if entire.runs_programs else {}
         values = {"member": member, "member_address": addresses.get(member, "")} if member else {}
         return await execute(self._target, words, entire, node, _MEMBERSHIP_S_MAX, **values)
 
@@ -229,7 +228,7 @@ async def wait_for(attempt: Attempt, failure: str, timeout_s: float, pause_s: fl
     raise NodeError(f"{failure} within {timeout_s:g} s; last result: {printable(last, keep=_LINE_BREAK)}")
 
 
-async def run_command(cluster: RunsCommands, node: str, argv: tuple[str, ...]) -> str | None:
+async def run_command(cluster: Cluster, node: str, argv: tuple[str, ...]) -> str | None:
     """Runs a command that exits with 0 once `node` is ready."""
     try:
         finished = await cluster.execute(node, Command(argv, timeout_s=ATTEMPT_S_MAX))
@@ -279,8 +278,6 @@ async def copy_of(target: NodeAccess, field: Replica, cluster: Cluster, node: st
         answer = await target.ask(cluster, node, str(field.request).removeprefix("GET "))
         text = text_at(answer, field.value) if answer and answer.status == 200 else None
         return None if text is None else _entries(text)
-    if not isinstance(cluster, RunsCommands):
-        raise Unsupported(f"cluster {cluster.name} cannot run the command of `replica` on its nodes")
     try:
         argv = target.command(field.command, cluster.place(node)).argv
         finished = await cluster.execute(node, Command(argv, timeout_s=_TIMEOUT_S))
@@ -322,8 +319,6 @@ async def execute(
 ) -> str:
     """Runs a command and returns its output. Raises `Failed` if the node is down, and `Indeterminate` if the command
     does not succeed."""
-    if not isinstance(cluster, RunsCommands):
-        raise Unsupported(f"cluster {cluster.name} cannot run commands on its nodes")
     argv = target.placeholders(cluster.place(node)).words(words, **values)
     try:
         finished = await cluster.execute(node, Command(argv, timeout_s=timeout_s, log=_LOG))
@@ -338,7 +333,7 @@ async def execute(
 
 async def rejoin(target: NodeAccess, words: Sequence[str], cluster: Cluster, node: str, primary: str) -> None:
     """Runs the command of the field `rejoin` on a retired primary."""
-    addresses = cluster.place(node).addresses if isinstance(cluster, RunsCommands) else {}
+    addresses = cluster.place(node).addresses if cluster.runs_programs else {}
     await execute(target, words, cluster, node, None, primary=primary, primary_address=addresses.get(primary, ""))
 
 

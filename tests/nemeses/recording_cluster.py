@@ -17,15 +17,11 @@ from splitbrain.harness.clusters.linux import data_files
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts import cluster as contracts
 from splitbrain.harness.contracts.abilities import (
-    DisruptsDependencies,
     Interception,
-    InterceptsExchanges,
-    SimulatedClocks,
-    SimulatedDisks,
 )
 from splitbrain.harness.contracts.aimed_faults import Aim
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import OperatorCommand, Successor, SwitchesVersions, Target
+from splitbrain.harness.contracts.target import OperatorCommand, Successor, Target
 from splitbrain.harness.contracts.workload import demand_on
 from splitbrain.harness.faults.schedules import board_of
 from splitbrain.harness.faults.timing import Scene, timing_of
@@ -39,16 +35,11 @@ _APPLIED = Evidence(Status.APPLIED, {"exited": True})
 
 _ABILITIES = (
     contracts.Network,
-    contracts.Signals,
+    contracts.Processes,
     contracts.Clocks,
     contracts.Limits,
     contracts.Disks,
-    contracts.WipesDisks,
-    DisruptsDependencies,
-    InterceptsExchanges,
-    SimulatedClocks,
-    SimulatedDisks,
-    SwitchesVersions,
+    contracts.Cluster,
 )
 
 
@@ -60,6 +51,9 @@ class _Cluster:
     def __init__(self) -> None:
         self.calls: list[Any] = []
         self.network = self.processes = self.clocks = self.limits = self.disks = self
+
+    def upgraded(self, node: str) -> None:
+        return None
 
     def now(self) -> int:
         return round(asyncio.get_running_loop().time() * 1e9)

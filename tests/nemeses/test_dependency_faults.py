@@ -14,6 +14,7 @@ import pytest
 import splitbrain
 from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.contracts.cluster import Network
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.nemesis_options import aimed
@@ -148,7 +149,7 @@ SHOP = System(
 IN_USE = [("api-1", "bank"), ("api-1", "db"), ("api-2", "db"), ("tests", "api-1")]
 
 
-class Observed:
+class Observed(Network):
     async def dependencies(self) -> Any:
         return IN_USE
 

@@ -17,6 +17,7 @@ from typing import Any
 
 from splitbrain.harness.basics.procfs import is_stopped, send_signal, wait_gone, wait_stopped
 from splitbrain.harness.clusters.linux.node import dial
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import NOBODY, CommandService, Daemon
 from splitbrain.harness.contracts.target import Target
 
@@ -26,7 +27,7 @@ UNPRIVILEGED = ("unshare", "--user", f"--map-user={NOBODY}", f"--map-group={NOBO
 _made = count(1)
 
 
-class LocalCluster:
+class LocalCluster(Cluster):
     """The part of a cluster that clients and targets see. Daemons die with the test process at the latest."""
 
     def __init__(self, directory: Path, nodes: Sequence[str] = ("n1", "n2", "n3")) -> None:

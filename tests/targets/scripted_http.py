@@ -7,8 +7,10 @@ import socket
 from collections.abc import Callable
 from contextlib import suppress
 
+from splitbrain.harness.contracts.cluster import Cluster
 
-class ScriptedServer:
+
+class ScriptedServer(Cluster):
     """On each connection, sends one of `responses` for each request, then closes it. Waits for `release`, if given."""
 
     def __init__(self, *responses: bytes, release: asyncio.Event | None = None) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import suppress
 from typing import Any
 
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import System, SystemNode
 
@@ -37,7 +38,7 @@ async def _word(reader: asyncio.StreamReader) -> str:
     return (await reader.readexactly(size + 2))[:size].decode()
 
 
-class ScriptedRedis:
+class ScriptedRedis(Cluster):
     """A cluster in which each node maps the beginning of a command to its reply. A node without a script is down."""
 
     def __init__(

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import System
 
@@ -16,7 +17,7 @@ Script = Callable[[bytes], bytes | None]
 """Returns the answer to the bytes of a request, or None to close the connection."""
 
 
-class _Nodes:
+class _Nodes(Cluster):
     def __init__(self, scripts: dict[str, Script], banner: bytes, tls: ssl.SSLContext | None) -> None:
         self.nodes = tuple(scripts)
         self.tasks: list[asyncio.Task[None]] = []

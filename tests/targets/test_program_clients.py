@@ -14,6 +14,7 @@ from splitbrain.harness.basics import yaml_files
 from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.clusters.linux.services import ClientPrograms
 from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.operation import Operation
 from splitbrain.targets.target_files.fields import Request
 from splitbrain.targets.target_files.http import Requests
@@ -115,8 +116,10 @@ def test_a_write_of_null_is_the_request_that_deletes() -> None:
     assert heard[0].startswith(b"DELETE /kv/7 HTTP/1.1\r\n")
 
 
-class Here:
+class Here(Cluster):
     """The part of a cluster that clients which are programs need."""
+
+    runs_programs = True
 
     name = "here"
     nodes = ("n1",)
@@ -276,7 +279,7 @@ def test_a_class_that_is_no_client_ends_the_run(here: Here, text: str, message: 
 
 
 def test_a_cluster_that_starts_no_programs_says_what_to_use_instead() -> None:
-    class Elsewhere:
+    class Elsewhere(Cluster):
         name = "ssh"
 
     target = Program("x", {"command": ["x"], "client": {"command": ["y"]}})

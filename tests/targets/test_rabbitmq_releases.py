@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.errors import Unsupported
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.images.downloads import Package, cache_directory, preferring
 from splitbrain.targets.rabbitmq import wire
 from splitbrain.targets.rabbitmq.protocol import queue_name
@@ -25,7 +26,7 @@ IGNORED = [
 ]
 
 
-class Broker:
+class Broker(Cluster):
     """A cluster of one node, which reports a version and accepts the declaration of a queue."""
 
     nodes = ("n1",)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.operation import Operation
 from splitbrain.targets.protocols.request_errors import TEXT_CHARS_MAX, Broken, Malformed, NotSent, Refusal
 from splitbrain.targets.redis.target import SENTINEL_PORT, redis
@@ -19,7 +20,7 @@ ADDRESS = b"*2\r\n$7\r\n1.2.3.4\r\n$4\r\n6379\r\n"
 MASTER = b"*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"
 
 
-class Liar:
+class Liar(Cluster):
     """A cluster of one node whose sentinel and server give these answers, whatever they are asked, and hang up."""
 
     nodes = ("n1",)

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.history.operation import Operation
 from splitbrain.targets.mysql.mariadb import mariadb
 from splitbrain.targets.mysql.wire import MysqlSession
@@ -61,7 +62,7 @@ MARIADB = {
 """What MariaDB 11.4 has sent."""
 
 
-class Recorded:
+class Recorded(Cluster):
     """A server that sends these answers, one for each request, and hangs up."""
 
     nodes = ("n1",)

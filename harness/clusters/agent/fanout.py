@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, TypeVar
 
 from splitbrain.harness.basics.errors import HarnessError, NodeError, UsageError, check_nodes
 from splitbrain.harness.clusters.linux.disruptions import acting_nodes
-from splitbrain.harness.contracts.abilities import Dependency, Disruption, DisruptsDependencies, ImitatedClocks
+from splitbrain.harness.contracts.abilities import Dependency, Disruption
 from splitbrain.harness.contracts.cluster import (
     Clocks,
     Corruption,
@@ -24,15 +24,12 @@ from splitbrain.harness.contracts.cluster import (
     Network,
     Processes,
     Shape,
-    Signals,
-    WipesDisks,
 )
 from splitbrain.harness.contracts.system import Daemon
-from splitbrain.harness.contracts.target import ReplacesPrograms
 from splitbrain.harness.history.faults import Evidence, Status
 
 
-class SpreadNetwork:
+class SpreadNetwork(Network):
     """A network capability that forwards each fault to the `HostNetwork` of every node.
 
     `at` maps each node to its `HostNetwork`. All of these networks use the same names, and each one injects faults only
@@ -74,7 +71,7 @@ class SpreadNetwork:
 
         async def of(node: str) -> Sequence[Dependency]:
             try:
-                return await cast(DisruptsDependencies, self._at[node]).dependencies()
+                return await self._at[node].dependencies()
             except (HarnessError, OSError):
                 return ()
 
@@ -83,8 +80,7 @@ class SpreadNetwork:
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         nodes = acting_nodes(links, disruption, self._at)
         self._begin(fault, nodes)
-        networks = {node: cast(DisruptsDependencies, self._at[node]) for node in nodes}
-        return await ask_all({node: network.disrupt(fault, links, disruption) for node, network in networks.items()})
+        return await ask_all({node: self._at[node].disrupt(fault, links, disruption) for node in nodes})
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
         return await self._asked.mend(fault, lambda node: self._at[node].mend(fault))
@@ -206,7 +202,7 @@ async def _answered(calls: Iterable[Awaitable[Mapping[str, T]]]) -> dict[str, T]
     return found
 
 
-class SpreadProcesses:
+class SpreadProcesses(Processes):
     """The process capability for clusters with one agent per node. `wanted` holds the nodes that should be running."""
 
     def __init__(self, at: Mapping[str, Processes]) -> None:
@@ -220,11 +216,11 @@ class SpreadProcesses:
 
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
         check_known(self._at, [node])
-        return await cast(Signals, self._at[node]).signal(node, number, wait_s, main_only=main_only)
+        return await self._at[node].signal(node, number, wait_s, main_only=main_only)
 
     async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
         check_known(self._at, [node])
-        return await cast(ReplacesPrograms, self._at[node]).replace(node, daemons)
+        return await self._at[node].replace(node, daemons)
 
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         check_known(self._at, nodes)
@@ -257,7 +253,7 @@ class SpreadProcesses:
         return dict.fromkeys(self._at, True) | await _answered(each.alive() for each in self._at.values())
 
 
-class SpreadClocks:
+class SpreadClocks(Clocks):
     """A `harness.contracts.cluster.Clocks` with one agent per node."""
 
     def __init__(self, at: Mapping[str, Clocks]) -> None:
@@ -283,12 +279,10 @@ class SpreadClocks:
 
     async def prepare(self, node: str) -> None:
         check_known(self._at, [node])
-        clocks: object = self._at[node]
-        if isinstance(clocks, ImitatedClocks):
-            await clocks.prepare(node)
+        await self._at[node].prepare(node)
 
     async def flaws(self) -> Mapping[str, Mapping[str, float]]:
-        return await _answered(each.flaws() for each in self._at.values() if isinstance(each, ImitatedClocks))
+        return await _answered(each.flaws() for each in self._at.values())
 
 
 class SpreadLimits:
@@ -311,7 +305,7 @@ class SpreadLimits:
         return await self._asked.mend(fault, lambda node: self._at[node].lift(fault))
 
 
-class SpreadDisks:
+class SpreadDisks(Disks):
     """A `harness.contracts.cluster.Disks` with one agent per node."""
 
     def __init__(self, at: Mapping[str, Disks]) -> None:
@@ -334,7 +328,7 @@ class SpreadDisks:
 
     async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
         check_known(self._at, [node])
-        return await cast(WipesDisks, self._at[node]).wipe(node, volumes)
+        return await self._at[node].wipe(node, volumes)
 
     async def corrupt(self, nodes: Sequence[str], corruption: Corruption) -> Mapping[str, Evidence]:
         check_known(self._at, nodes)

@@ -22,7 +22,7 @@ from splitbrain.harness.clusters.agent.server import LEASE_S
 from splitbrain.harness.clusters.linux.cluster import RealCluster
 from splitbrain.harness.clusters.linux.forwarding import RemoteListener
 from splitbrain.harness.contracts.abilities import Dependency, Disruption
-from splitbrain.harness.contracts.cluster import Corruption, Drops, Impairment, Shape
+from splitbrain.harness.contracts.cluster import Clocks, Corruption, Disks, Drops, Impairment, Network, Processes, Shape
 from splitbrain.harness.contracts.system import Command, Daemon, Exit, Finished
 from splitbrain.harness.history.faults import Evidence
 
@@ -162,7 +162,7 @@ def _discard(waiting: asyncio.Future[Any]) -> None:
 # Controller-side proxies that forward each call of a capability to an agent.
 
 
-class RemoteNetwork:
+class RemoteNetwork(Network):
     """A `harness.contracts.cluster.Network` that forwards calls to an agent."""
 
     def __init__(self, agent: Agent) -> None:
@@ -194,7 +194,7 @@ class RemoteNetwork:
         return await self._agent.evidence("network.mend", fault)
 
 
-class RemoteProcesses:
+class RemoteProcesses(Processes):
     """A `harness.contracts.cluster.Processes` that forwards calls to an agent."""
 
     def __init__(self, agent: Agent) -> None:
@@ -225,7 +225,7 @@ class RemoteProcesses:
         return alive
 
 
-class RemoteClocks:
+class RemoteClocks(Clocks):
     """A `harness.contracts.cluster.Clocks` that forwards calls to an agent."""
 
     def __init__(self, agent: Agent) -> None:
@@ -266,7 +266,7 @@ class RemoteLimits:
         return await self._agent.evidence("limits.lift", fault)
 
 
-class RemoteDisks:
+class RemoteDisks(Disks):
     """A `harness.contracts.cluster.Disks` that forwards calls to an agent."""
 
     def __init__(self, agent: Agent) -> None:
@@ -315,6 +315,9 @@ class Callee(Protocol):
 class AgentCluster(RealCluster):
     """A real cluster in which the nodes' agents run commands and report which processes have exited."""
 
+    runs_programs = True
+    reports_exits = True
+
     def __init__(self, nodes: Sequence[str], run_id: str) -> None:
         super().__init__(nodes, run_id)
         self._exits: list[Exit] = []
@@ -324,31 +327,27 @@ class AgentCluster(RealCluster):
         """Returns the agent of each node. Nodes may share an agent."""
 
     async def execute(self, node: str, command: Command) -> Finished:
-        """See `harness.contracts.cluster.RunsCommands`."""
         self._check_node(node)
         finished: Finished = await self._agents()[node].call("nodes.execute", node, command)
         return finished
 
     async def listen_for_commands(self, node: str) -> RemoteListener:
-        """See `harness.contracts.abilities.HearsCommands`."""
-        if getattr(self, "has_real_network", False):
+        if self.has_real_network:
             raise Unsupported(f"the nodes of the cluster {self.name} share their loopback interface with other users")
         call = self._agents()[node].call
         return RemoteListener(call, *await call("nodes.listen", node))
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
-        """See `harness.contracts.cluster.ReportsExits`. Agents that cannot be reached are left out."""
+        """Agents that cannot be reached are left out."""
         await asyncio.gather(*map(self._collect_exits, dict.fromkeys(self._agents().values())))
         return self._exits[since:]
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-        """See `harness.contracts.target.ReadsSdkOutput`."""
         agents = dict.fromkeys(self._agents().values())
         found = await asyncio.gather(*(agent.call("nodes.reports", last) for agent in agents))
         return {node: messages for one in found for node, messages in one.items()}
 
     async def usage(self, files_max: int) -> Mapping[str, Mapping[str, Any]]:
-        """See `harness.contracts.quotas.MeasuresUsage`."""
 
         async def ask(agent: Callee) -> Mapping[str, Any]:
             try:

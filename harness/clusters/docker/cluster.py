@@ -111,7 +111,7 @@ class DockerCluster(AgentCluster):
         self.files = self._faults.files
 
     @property
-    def network(self) -> Network:
+    def network(self) -> Network:  # type: ignore[override]
         return self._faults.network
 
     @property
@@ -155,7 +155,6 @@ class DockerCluster(AgentCluster):
         return reaper.remove_dead_runs()
 
     def delay_links(self, delays: Delays) -> None:
-        """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
     async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
@@ -177,11 +176,9 @@ class DockerCluster(AgentCluster):
             await self._faults.network.set_distances(self._delays)
 
     def place(self, node: str) -> Place:
-        """See `harness.contracts.cluster.RunsCommands`."""
         return Place(node, {name: member.address for name, member in self._members.items()}, DATA)
 
     async def execute(self, node: str, command: Command) -> Finished:
-        """See `harness.contracts.cluster.RunsCommands`."""
         return await super().execute(node, self._published.marked(node, command))
 
     async def dial(self, node: str, port: int) -> socket.socket:
@@ -201,7 +198,6 @@ class DockerCluster(AgentCluster):
         self._clients.end(name)
 
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """See `harness.contracts.abilities.FillsVolumes`."""
         await to_its_end(partial(mounts.refill_volumes, self._record, self._members[node].settings, volumes))
 
     async def collect_logs(self, directory: Path) -> None:

@@ -11,10 +11,10 @@ from typing import Any
 from splitbrain.harness.basics.errors import ClusterError, check_nodes
 from splitbrain.harness.clusters.docker import engine
 from splitbrain.harness.clusters.linux.forwarding import TEST_VARIABLE, Route
-from splitbrain.harness.contracts.abilities import Disruption, DisruptsDependencies
-from splitbrain.harness.contracts.cluster import Network, Processes, Signals
+from splitbrain.harness.contracts.abilities import Disruption
+from splitbrain.harness.contracts.cluster import Network, Processes
 from splitbrain.harness.contracts.system import Command, Daemon, System, SystemNode
-from splitbrain.harness.contracts.target import ReplacesPrograms, SuiteCommand
+from splitbrain.harness.contracts.target import SuiteCommand
 from splitbrain.harness.history.faults import Evidence, Status
 
 # Takes a killed service off the network, as Docker does with a container that has stopped.
@@ -26,7 +26,7 @@ _Group = tuple[str, ...]
 """The nodes to which a host name refers. The name resolves until all of them have stopped."""
 
 
-class ContainerProcesses:
+class ContainerProcesses(Processes):
     """The `Processes` of a system with containers.
 
     From a container's kill to its next start, the other nodes cannot resolve its names, and their packets to it are
@@ -83,11 +83,9 @@ class ContainerProcesses:
         return await self._processes.alive()
 
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
-        assert isinstance(self._processes, Signals), "the docker cluster can send signals"
         return await self._processes.signal(node, number, wait_s, main_only=main_only)
 
     async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
-        assert isinstance(self._processes, ReplacesPrograms), "the docker cluster can replace programs"
         return await self._processes.replace(node, daemons)
 
     @asynccontextmanager
@@ -116,7 +114,6 @@ class ContainerProcesses:
         return {"still_reachable": self._filter_problem} if self._filter_problem else {}
 
     async def _hide(self, group: _Group) -> list[Evidence]:
-        assert isinstance(self._network, DisruptsDependencies), "the docker cluster can make lookups fail"
         self._hidden.add(group)
         links = [(caller, node) for caller in self._names[group] for node in group]
         lookups = Disruption("dns", names=self._names[group])

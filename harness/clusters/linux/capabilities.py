@@ -108,7 +108,6 @@ class NodeCommands(HeldSockets):
         self._readers: dict[str, node_output.SdkReader] = {}
 
     async def execute(self, name: str, command: Command) -> Finished:
-        """See `harness.contracts.cluster.RunsCommands`."""
         node = self._nodes[check_nodes(self._nodes, [name])[0]]
         files = await to_its_end(partial(_report_files, node, command)) if command.report else None
         with self._reports.watching(files):
@@ -140,14 +139,12 @@ class NodeCommands(HeldSockets):
         return await to_its_end(lambda: [one for node in self._nodes.values() for one in node.take_exits()])
 
     async def reports(self, last: bool) -> dict[str, list[dict[str, Any]]]:
-        """See `harness.contracts.target.ReadsSdkOutput`."""
         return {
             name: self._readers.setdefault(name, node_output.SdkReader(node.logs / node_output.SDK_FOLDER)).read(last)
             for name, node in self._nodes.items()
         }
 
     async def usage(self, files_max: int) -> dict[str, dict[str, Any]]:
-        """See `harness.contracts.quotas.MeasuresUsage`."""
         nodes = dict(self._nodes)
         return await to_its_end(lambda: {name: _usage(node, files_max) for name, node in nodes.items()})
 

@@ -24,6 +24,7 @@ from splitbrain.harness.basics.errors import ClusterError, UsageError, check_nod
 from splitbrain.harness.clusters.clock_tracer import ptrace
 from splitbrain.harness.clusters.linux.commands import to_its_end
 from splitbrain.harness.clusters.linux.node import ServiceNode, TrackedNode
+from splitbrain.harness.contracts.cluster import Clocks
 from splitbrain.harness.history.faults import Evidence, Status
 
 # The handle through which a cluster starts a node's tracer and sends it requests.
@@ -68,7 +69,6 @@ class TracerHandle:
         return dict(self._ask("read", pids))
 
     def flaws(self) -> dict[str, float]:
-        """See `harness.contracts.abilities.ImitatedClocks`."""
         try:
             return dict(self._ask("flaws"))
         except ClusterError as failure:
@@ -128,7 +128,7 @@ class _State:
     scanned_s: float = float("-inf")
 
 
-class PatchedClocks:
+class PatchedClocks(Clocks):
     """The capability to change the nodes' wall clocks. A node keeps its clock while it is down."""
 
     def __init__(self, nodes: Mapping[str, ServiceNode], locks: Mapping[str, asyncio.Lock]) -> None:
@@ -171,13 +171,11 @@ class PatchedClocks:
         return {name: offset_ms for name, offset_ms in zip(self._nodes, found, strict=True) if offset_ms is not None}
 
     async def prepare(self, node: str) -> None:
-        """See `harness.contracts.abilities.ImitatedClocks`."""
         check_nodes(self._states, [node])
         async with self._locks[node]:
             await to_its_end(partial(self._traced, node))
 
     async def flaws(self) -> Mapping[str, Mapping[str, float]]:
-        """See `harness.contracts.abilities.ImitatedClocks`."""
         return {name: await to_its_end(state.tracer.flaws) for name, state in self._states.items() if state.tracer}
 
     def apply(self, node: str) -> Evidence:

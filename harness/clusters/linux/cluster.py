@@ -18,6 +18,7 @@ from splitbrain.harness.basics.errors import ClusterError, Unsupported, UsageErr
 from splitbrain.harness.basics.process import termination_as_interrupt, uninterrupted
 from splitbrain.harness.clusters.linux import addresses
 from splitbrain.harness.clusters.linux.node import PORT
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import CommandService, NodeService
 from splitbrain.harness.node.wire import TcpConnection
 
@@ -29,10 +30,9 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class RealCluster(ABC):
+class RealCluster(Cluster, ABC):
     """The base class that implements the `Cluster` methods common to all real clusters."""
 
-    name: ClassVar[str]
     threads_per_node: ClassVar[int] = 1
     """The number of threads that are available for blocking work, per node.
 

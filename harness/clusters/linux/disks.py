@@ -26,9 +26,10 @@ from splitbrain.harness.basics.errors import ClusterError, UsageError, check_nod
 from splitbrain.harness.clusters.linux import data_files, volume
 from splitbrain.harness.clusters.linux.commands import to_its_end
 from splitbrain.harness.clusters.linux.data_files import PROBE, Place
-from splitbrain.harness.clusters.linux.node import HasFilesInMemory, ServiceNode
+from splitbrain.harness.clusters.linux.node import ServiceNode, TrackedNode
 from splitbrain.harness.clusters.linux.services import Services
 from splitbrain.harness.clusters.linux.volume import Volume
+from splitbrain.harness.contracts import cluster as contracts
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
 from splitbrain.harness.history.faults import Evidence, Status
 
@@ -191,7 +192,7 @@ class _State:
     kept: dict[Place, bytes] = field(default_factory=dict)
 
 
-class Disks:
+class Disks(contracts.Disks):
     """Disk impairment, power loss and corruption for nodes' data directories. `volumes` holds the nodes' dedicated file
     systems. `locks` holds one lock per node, shared with `Services`."""
 
@@ -254,7 +255,6 @@ class Disks:
         return await self._on_each(nodes, partial(self._corrupt, corruption))
 
     async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
-        """See `harness.contracts.cluster.WipesDisks`."""
         return (await self._on_each([node], partial(self._wipe, volumes)))[node]
 
     def close(self) -> None:
@@ -348,7 +348,7 @@ class Disks:
             own.shut_down()
             refused = data_files.write_probe(own.data)
             killed = self._services.end(node)
-            if isinstance(node, HasFilesInMemory):
+            if isinstance(node, TrackedNode):
                 node.clear_memory()
             own.unmount()
             own.mount()

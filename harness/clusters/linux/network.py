@@ -18,7 +18,7 @@ from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.shaping import Distances, Egress, Names, describe_shape
 from splitbrain.harness.clusters.linux.undo import UndoLog, no_table
 from splitbrain.harness.contracts.abilities import CLIENTS, Dependency, Disruption
-from splitbrain.harness.contracts.cluster import Drops, Shape, combine
+from splitbrain.harness.contracts.cluster import Drops, Network, Shape, combine
 from splitbrain.harness.history.faults import Evidence, Status
 
 # The network capability for nodes that do not share a bridge on this machine.
@@ -60,7 +60,7 @@ class _Shaped:
     over: bool = False
 
 
-class HostNetwork:
+class HostNetwork(Network):
     """Network faults that are injected inside each node.
 
     `nodes` may be filled in later, but must not change after the first fault. `name` (`splitbrain_<run>`) and `owner`
@@ -151,14 +151,12 @@ class HostNetwork:
                         raise ClusterError(f"the links from {node} to other regions cannot be delayed: {problem}")
 
     async def dependencies(self) -> Sequence[Dependency]:
-        """See `harness.contracts.abilities.DisruptsDependencies`."""
         return await self._dependencies.in_use()
 
     async def contacts(self) -> None:
         """Returns None, because the nodes filter packets only during faults. Only a bridge counts all of them."""
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
-        """See `harness.contracts.abilities.DisruptsDependencies`."""
         if any(caller == CLIENTS for caller, _ in links):
             # By default they call every node, including those that have no network of their own.
             links = [link for link in links if {CLIENTS, *self._nodes}.issuperset(link)]
@@ -397,7 +395,7 @@ class HostNetwork:
 # The network capability of a cluster whose nodes are connected through a bridge on this machine.
 
 
-class BridgeNetwork:
+class BridgeNetwork(Network):
     """The capability to inject network faults at a bridge.
 
     One nftables table (see `nftables`) cuts links by IPv4 address, atomically for the whole cluster. Faults that a
@@ -449,7 +447,6 @@ class BridgeNetwork:
         return await self._inside.dependencies()
 
     async def contacts(self) -> Sequence[tuple[str, str]] | None:
-        """See `harness.contracts.abilities.CountsContacts`."""
         async with self._lock:
             pairs = nftables.counted_contacts(await to_its_end(self._read), self._names)
         return None if pairs is None else [(self._names[source], self._names[dest]) for source, dest in pairs]

@@ -13,7 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from urllib.parse import urlsplit
 
 from splitbrain.harness.basics import procfs
@@ -100,34 +100,6 @@ class ServiceNode(Protocol):
         ...
 
 
-@runtime_checkable
-class HasFilesInMemory(Protocol):
-    """A node whose /run and /dev/shm outlive its programs, and belong to no other node."""
-
-    def clear_memory(self) -> None:
-        """Empties those directories, as a power loss does. Blocks."""
-        ...
-
-
-@runtime_checkable
-class TracksPrograms(Protocol):
-    """A node that tracks which processes belong to its service. It also distinguishes processes that crashed from
-    processes that were killed.
-
-    Methods block.
-    """
-
-    start_timeout_s: float | None
-
-    def program_pids(self) -> list[int]:
-        """Returns the pids of the service's programs. The pids of one-off commands are not included."""
-        ...
-
-    def before_kill(self) -> None:
-        """Records the processes that have already exited, so that their exits are not attributed to the next kill."""
-        ...
-
-
 # Tracks the processes of a Linux node, to distinguish service programs from commands, and crashes from kills.
 
 _T = TypeVar("_T")
@@ -139,7 +111,7 @@ class CannotExecute(ClusterError):
 
 @dataclass(slots=True, kw_only=True)
 class TrackedNode(ABC):
-    """The base class for nodes that run commands and track process exits (`TracksPrograms`). Methods block.
+    """The base class for nodes that run commands and track process exits. Methods block.
 
     A subclass provides the attributes `name` to `data`, and starts each process in a new session. It identifies the
     process by a handle, such as its pid inside the node.
@@ -211,8 +183,11 @@ class TrackedNode(ABC):
         """Returns the directories with the node's logs, and those with its other files, as paths on this machine."""
         return [self.logs], [self.data]
 
+    def clear_memory(self) -> None:  # noqa: B027 (most nodes have no such directories)
+        """Empties /run and /dev/shm, as a power loss does, if they outlive the programs and are the node's own."""
+
     def program_pids(self) -> list[int]:
-        """See `harness.clusters.linux.node.TracksPrograms`."""
+        """Returns the pids of the service's programs. The pids of one-off commands are not included."""
         with self._asking:
             return [pid for pid in self.pids() if _session(pid) not in self._commands.values()]
 
@@ -235,7 +210,7 @@ class TrackedNode(ABC):
         return [self._outer(pid) for pid in inner]
 
     def before_kill(self) -> None:
-        """See `harness.clusters.linux.node.TracksPrograms`."""
+        """Records the processes that have already exited, so that their exits are not attributed to the next kill."""
         with self._asking:
             self._collect_exits()
             self._started.clear()

@@ -22,7 +22,8 @@ from splitbrain.harness.clusters.linux import keeper
 from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.commands import to_its_end
 from splitbrain.harness.clusters.linux.limits import CgroupLimits
-from splitbrain.harness.clusters.linux.node import ServiceNode, TrackedNode, TracksPrograms
+from splitbrain.harness.clusters.linux.node import ServiceNode, TrackedNode
+from splitbrain.harness.contracts.cluster import Processes
 from splitbrain.harness.contracts.system import Daemon
 from splitbrain.harness.history.faults import Evidence, Status
 
@@ -60,7 +61,7 @@ class Attendant(Protocol):
         ...
 
 
-class Services:
+class Services(Processes):
     """Operations that kill, start, pause and resume services. A per-node lock prevents two faults from acting on the
     same node concurrently."""
 
@@ -92,7 +93,7 @@ class Services:
         return await self._on_each(nodes, self.end)
 
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
-        """See `harness.contracts.cluster.Signals`. The node is not locked during the wait."""
+        """The node is not locked during the wait."""
         check_nodes(self._nodes, [node])
         service, began = self._nodes[node], time.monotonic()
         async with self._locks[node]:
@@ -108,7 +109,6 @@ class Services:
         return Evidence(Status.APPLIED, measured)
 
     async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
-        """See `harness.contracts.target.ReplacesPrograms`."""
         check_nodes(self._nodes, [node])
         service = self._nodes[node]
         assert isinstance(service, TrackedNode), "every node that runs installed programs tracks them"
@@ -169,7 +169,7 @@ class Services:
     def end(self, node: ServiceNode) -> Evidence:
         """Kills one node's service. Blocks. The caller holds the node's lock."""
         self._paused_at.pop(node.name, None)
-        if isinstance(node, TracksPrograms):
+        if isinstance(node, TrackedNode):
             node.before_kill()
         try:
             hit = self._signal_all(node, signal.SIGKILL, procfs.wait_gone)
@@ -252,7 +252,7 @@ class Services:
             self._limits.place(node.name)
 
     def _wait_until_it_answers(self, node: ServiceNode, launched: Sequence[int], began: float) -> None:
-        limit_s = (node.start_timeout_s if isinstance(node, TracksPrograms) else None) or START_TIMEOUT_S
+        limit_s = (node.start_timeout_s if isinstance(node, TrackedNode) else None) or START_TIMEOUT_S
         while node.port:
             if self._closing():
                 raise NodeError(f"{node.name}: startup was abandoned because the cluster is being removed")
@@ -298,7 +298,7 @@ def _ask_to_exit(node: ServiceNode, number: int, main_only: bool) -> tuple[list[
 
 
 def _program_pids(node: ServiceNode) -> list[int]:
-    return node.program_pids() if isinstance(node, TracksPrograms) else node.pids()
+    return node.program_pids() if isinstance(node, TrackedNode) else node.pids()
 
 
 def _process(pid: int) -> procfs.Process | None:

@@ -35,7 +35,7 @@ from splitbrain.harness.clusters.maelstrom import (
     unfinished_lines,
 )
 from splitbrain.harness.clusters.sim.network import MS_NS, Deliver, Link, SimNetwork
-from splitbrain.harness.contracts.cluster import CAPABILITIES, Shape
+from splitbrain.harness.contracts.cluster import CAPABILITIES, Cluster, Processes, Shape
 from splitbrain.harness.contracts.system import Delays, LineService
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Evidence, Status
@@ -186,7 +186,7 @@ class Child(asyncio.SubprocessProtocol):
         self._is_closed.set()
 
 
-class Children:
+class Children(Processes):
     """The capability to start, kill, pause and resume the nodes of the `local` cluster."""
 
     def __init__(self, starts: Starts, hear: Callable[[str, bytes], None]) -> None:
@@ -257,11 +257,10 @@ LOG = "node.log"
 _SUPPORTED = ("partition", "delay", "loss", "duplicate", "reorder", "rate", "kill", "pause")
 
 
-class LocalCluster:
+class LocalCluster(Cluster):
     """Child processes of splitbrain in real time, for programs that speak the Maelstrom protocol."""
 
     name: ClassVar[str] = "local"
-    clocks = limits = disks = files = None
 
     def __init__(self, *, nodes: Sequence[str], streams: Streams, run_id: str) -> None:
         self.nodes = tuple(nodes)
@@ -273,7 +272,7 @@ class LocalCluster:
         self._post = Post(self.nodes, streams, self._write, self._pass_on)
         self._starts = Starts(self._post.exchange, self.nodes)
         self.network: SimNetwork | None = None
-        self.processes = Children(self._starts, self._post.hear)
+        self.processes: Children = Children(self._starts, self._post.hear)
 
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
@@ -299,7 +298,6 @@ class LocalCluster:
         return time.monotonic_ns() - self._epoch_ns
 
     def delay_links(self, delays: Delays) -> None:
-        """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
     async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
@@ -328,7 +326,7 @@ class LocalCluster:
         raise Unsupported("nodes that speak the Maelstrom protocol have no ports")
 
     async def usage(self, files_max: int) -> Mapping[str, Mapping[str, Any]]:
-        """See `harness.contracts.quotas.MeasuresUsage`. Of a node's processes, only the first is counted."""
+        """Of a node's processes, only the first is counted."""
 
         def measure(child: Child) -> dict[str, Any]:
             pids = [child.transport.get_pid()] if child.transport and child.lives else []

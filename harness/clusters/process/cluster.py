@@ -64,7 +64,7 @@ _RESOLVER = "/etc/resolv.conf"
 """A file that programs read without naming it. It is often a link into /run."""
 
 
-class NamespaceCluster(AgentCluster, Cluster):
+class NamespaceCluster(AgentCluster):
     """Local processes, with separate namespaces for each node.
 
     Each node has its own network, mounts, pids and host name, and runs the programs installed on this machine.
@@ -79,8 +79,8 @@ class NamespaceCluster(AgentCluster, Cluster):
         self._process = AgentProcess()
         self._agent = Agent()
         self._delays: Delays = {}
-        self.network = RemoteNetwork(self._agent)
-        self.processes = RemoteProcesses(self._agent)
+        self.network: RemoteNetwork = RemoteNetwork(self._agent)
+        self.processes: RemoteProcesses = RemoteProcesses(self._agent)
         self.clocks = RemoteClocks(self._agent)
         self.limits = RemoteLimits(self._agent)
         self.disks = RemoteDisks(self._agent)
@@ -128,7 +128,6 @@ class NamespaceCluster(AgentCluster, Cluster):
         return removed + addresses.drop_barrier(NAME)
 
     def delay_links(self, delays: Delays) -> None:
-        """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
     async def create(self, target: Target, needs: frozenset[str] = frozenset()) -> None:
@@ -148,7 +147,6 @@ class NamespaceCluster(AgentCluster, Cluster):
             await self._agent.call("network.set_distances", self._delays)
 
     def place(self, node: str) -> Place:
-        """See `harness.contracts.cluster.RunsCommands`."""
         return Place(node, by_name(list(self.nodes)), str(home_of(self._record.scratch, node)))
 
     async def dial(self, node: str, port: int) -> socket.socket:
@@ -415,7 +413,7 @@ class ProcessCluster(NamespaceCluster):
 
     @classmethod
     def kind_for(cls, target: Target, options: Mapping[str, Any]) -> type[Cluster]:
-        """Returns the cluster class that runs the target (see `harness.contracts.cluster.HasKinds`)."""
+        """Returns the cluster class that runs the target."""
         if not isinstance(getattr(target, "service", None), LineService):
             return cls
         from splitbrain.harness.clusters.process.maelstrom import RelayedLines, line_service

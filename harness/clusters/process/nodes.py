@@ -262,7 +262,6 @@ class RoomNode(TrackedNode):
             return answer_of(self.requests, self.name)["status"]
 
     def clear_memory(self) -> None:
-        """See `harness.clusters.linux.node.HasFilesInMemory`."""
         with self._asking:
             self.requests.send(json.dumps({"clear_memory": True}).encode())
             answer_of(self.requests, self.name)

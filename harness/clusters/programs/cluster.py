@@ -44,6 +44,7 @@ from splitbrain.harness.clusters.programs.processes import Commands, Processes
 from splitbrain.harness.clusters.programs.supervisor import Control
 from splitbrain.harness.clusters.resource_limits import NO_CPU, SimulatedLimits
 from splitbrain.harness.contracts import abilities
+from splitbrain.harness.contracts import cluster as contracts
 from splitbrain.harness.contracts.abilities import (
     CLOCK_RATE,
     IS_PROBING,
@@ -114,6 +115,12 @@ class ProgramsCluster(Cluster):
             lines, as on a real pipe.
     """
 
+    network: Network
+    processes: Processes
+    is_simulated = True
+    is_supervised = True
+    runs_programs = True
+    reports_exits = True
     name: ClassVar[str] = "sim"
 
     def __init__(
@@ -194,7 +201,6 @@ class ProgramsCluster(Cluster):
         return supervisor.sweep_folders() if sys.platform == "linux" else []
 
     def delay_links(self, delays: Delays) -> None:
-        """See `harness.contracts.system.DelaysLinks`."""
         self._delays = delays
 
     def configuration(
@@ -208,7 +214,6 @@ class ProgramsCluster(Cluster):
         needs: frozenset[str],
         variables: Mapping[str, str],
     ) -> Mapping[str, Any]:
-        """See `harness.contracts.cluster.SupervisedCluster`."""
         path, system = _path(target), system_of(target, self.nodes)
         disks = bool(needs & _OF_DISKS) or self._sync_s > _CLEAN_SYNC_S_MAX
         self._describe_nodes(home, target, path)
@@ -264,19 +269,15 @@ class ProgramsCluster(Cluster):
         self.network.count_contacts()
 
     def place(self, node: str) -> Place:
-        """See `harness.contracts.cluster.RunsCommands`."""
         return Place(node, {name: one.address for name, one in self._nodes.items()}, str(self._nodes[node].data))
 
     async def execute(self, node: str, command: Command) -> Finished:
-        """See `harness.contracts.cluster.RunsCommands`."""
         return await self._commands.execute(node, command)
 
     def printed_bytes(self, url: str) -> int:
-        """See `harness.contracts.abilities.MeasuresOutput`."""
         return self._commands.printed_bytes(url)
 
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """See `harness.contracts.abilities.FillsVolumes`."""
         images = self._home / "images"
         places = roots.disk_of(images, node)
         roots.refill_volumes(images, node, places, volumes)
@@ -284,26 +285,21 @@ class ProgramsCluster(Cluster):
             self._control.ask("replaced", path=str(places[at]))
 
     def set_capacities(self, capacities: Mapping[str, float]) -> None:
-        """See `harness.contracts.abilities.ProvidesCapacity`."""
         self.limits.set_capacities(capacities)
 
     def traffic(self) -> Mapping[str, Any]:
-        """See `harness.contracts.abilities.ProvidesCapacity`."""
         counts = self._control.ask("traffic")
         for calls in counts["dependencies"]:
             calls.update({end: abilities.CLIENTS for end in ("caller", "callee") if calls[end] == HARNESS})
         return {**counts, "origin_ns": counts["origin_ns"] - time.time_ns() + self.now()}
 
     def reseed(self, seed: int) -> None:
-        """See `harness.contracts.cluster.Reseeds`."""
         self._control.ask("reseed", seed=seed)
 
     def begin_noise(self, seed: int) -> None:
-        """See `harness.contracts.abilities.AddsNoise`."""
         self._control.ask("begin-noise", seed=seed)
 
     def noise(self) -> dict[str, Series]:
-        """See `harness.contracts.abilities.AddsNoise`."""
         noise = self._control.ask("noise")
         for series in noise.values():
             if series["last"] and series["last"].get("peer") == HARNESS:
@@ -311,11 +307,9 @@ class ProgramsCluster(Cluster):
         return {STALLS: noise["stalls"], SPLITS: noise["splits"]}
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
-        """See `harness.contracts.cluster.ReportsExits`."""
         return self.processes.exits(since)
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-        """See `harness.contracts.target.ReadsSdkOutput`."""
         written: dict[str, list[str]] = {}
         for node, name in self._control.ask("sdk"):
             written.setdefault(node, []).append(name)
@@ -340,7 +334,7 @@ class ProgramsCluster(Cluster):
         )
 
     def address(self, node: str) -> str:
-        """See `harness.contracts.cluster.StartsClients`. The harness runs in the same network as the nodes."""
+        """The harness runs in the same network as the nodes."""
         return self._nodes[node].address
 
     async def start_client(self, name: str, argv: Sequence[str]) -> socket.socket:
@@ -462,7 +456,7 @@ def new_loop() -> asyncio.AbstractEventLoop:
 # The clocks of simulated programs.
 
 
-class Clocks:
+class Clocks(contracts.Clocks):
     """The capability to change the clocks of simulated programs. A node's offset persists across restarts."""
 
     def __init__(self, control: Control, nodes: Sequence[str]) -> None:
@@ -482,7 +476,6 @@ class Clocks:
         return Evidence(Status.APPLIED, {"offset_ms": found["offset_ms"], "ppm": ppm})
 
     async def drift_all(self, node: str, ppm: int) -> Evidence:
-        """See `harness.contracts.abilities.SimulatedClocks`."""
         check_nodes(self._nodes, [node])
         found = self._control.ask("clock", node=node, drift_ppm=ppm, monotonic=True)
         return Evidence(Status.APPLIED, {"offset_ms": found["offset_ms"], "ppm": ppm, "monotonic_ppm": ppm})

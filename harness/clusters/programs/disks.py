@@ -12,6 +12,7 @@ from splitbrain.harness.clusters.linux.data_files import Place
 from splitbrain.harness.clusters.programs.configuration import Node
 from splitbrain.harness.clusters.programs.processes import PAUSED, STOPPED, Processes
 from splitbrain.harness.clusters.programs.supervisor import Control
+from splitbrain.harness.contracts import cluster as contracts
 from splitbrain.harness.contracts.abilities import FILLING, Aim, SyncCount
 from splitbrain.harness.contracts.aimed_faults import FAILED_CALL
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
@@ -36,7 +37,7 @@ _DETAILS = (
 """The fields of the supervisor's reply to a power loss. Non-empty fields are copied to the fault's evidence."""
 
 
-class Disks:
+class Disks(contracts.Disks):
     """The capability to inject disk faults into simulated programs.
 
     The supervisor injects temporary faults into the programs' system calls. The harness corrupts files by editing them
@@ -64,15 +65,12 @@ class Disks:
         return self._cut_power(nodes, loses="some")
 
     async def lose_all_unsynced(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
-        """See `harness.contracts.abilities.SimulatedDisks`."""
         return self._cut_power(nodes, loses="all")
 
     async def sync_all(self) -> None:
-        """See `harness.contracts.abilities.SimulatedDisks`."""
         self._control.ask("sync")
 
     def take_sync_counts(self) -> Sequence[SyncCount]:
-        """See `harness.contracts.abilities.CountsSyncs`."""
         return [SyncCount(**counted) for counted in self._control.ask("syncs")]
 
     def _cut_power(self, nodes: Sequence[str], *, loses: str) -> dict[str, Evidence]:
@@ -93,7 +91,6 @@ class Disks:
         return Evidence(Status.APPLIED if state == STOPPED else Status.INDETERMINATE, measured)
 
     async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
-        """See `harness.contracts.abilities.SimulatedDisks`."""
         try:
             for node in check_nodes(self._processes.nodes, nodes):
                 times = {"selective_ms": aim.selective_s * 1000, "sync_delay_ms": aim.sync_delay_s[node] * 1000}
@@ -159,7 +156,6 @@ class Disks:
         return evidence
 
     async def wipe(self, node: str, volumes: Volumes | None = None) -> Evidence:
-        """See `harness.contracts.cluster.WipesDisks`."""
         self._control.ask("sync", node=node)  # so that a later power loss has nothing to restore
         self._damaged.discard(node)
         stored = _directories(self._processes.nodes[node])

@@ -61,7 +61,6 @@ class SimulatedLines(ProgramsCluster):
         return LineProcesses(control, self._exchange)
 
     def configuration(self, home: Path, target: Target, harness: Sequence[str], **how: Any) -> Mapping[str, Any]:
-        """See `harness.contracts.cluster.SupervisedCluster`."""
         service = _service(target)
         made = {**super().configuration(home, target, harness, **how), **_latency(service)}
         if service.records:
@@ -87,7 +86,6 @@ class SimulatedLines(ProgramsCluster):
         return self._exchange.connect(node)
 
     def likely_leader(self) -> str | None:
-        """See `harness.contracts.cluster.GuessesLeader`."""
         leader: str | None = self._control.ask("lines")["leader"]
         return leader
 

@@ -12,6 +12,7 @@ from typing import Any
 from splitbrain.harness.basics.errors import UsageError, check_nodes
 from splitbrain.harness.clusters.programs.configuration import HARNESS
 from splitbrain.harness.clusters.programs.supervisor import Control
+from splitbrain.harness.contracts import cluster as contracts
 from splitbrain.harness.contracts.abilities import CLIENTS, Dependency, Disruption, Intercepted, Interception
 from splitbrain.harness.contracts.aimed_faults import NODES, RESET_S, Aim, Hit, Repetition
 from splitbrain.harness.contracts.cluster import Drops, Shape
@@ -138,11 +139,9 @@ class Dependencies:
         return sorted((_named(caller), callee) for caller, callee in links if callee != HARNESS)
 
     async def requests(self) -> Sequence[tuple[str, int, int, int]]:
-        """See `harness.contracts.target.CountsRequests`."""
         return [(node, age_ns, sent, served) for node, age_ns, sent, served in self._control.ask("requests")]
 
     async def reach(self) -> Mapping[str, Any]:
-        """See `harness.loads.command_results.SeesReach`."""
         found: Mapping[str, Any] = self._control.ask("requests", reach=True)
         return found
 
@@ -251,7 +250,7 @@ class _Cut:
     did: str
 
 
-class Network(Dependencies, Aiming):
+class Network(Dependencies, Aiming, contracts.Network):
     """The capability to inject network faults between simulated programs. If a partition blocks data, the sender's TCP
     keeps retransmitting the data until the partition is healed."""
 
@@ -265,7 +264,6 @@ class Network(Dependencies, Aiming):
         self._control.ask("shape", fault=_COUNTING, links=list(permutations(self._nodes, 2)), **asdict(Shape()))
 
     async def contacts(self) -> Sequence[Link] | None:
-        """See `harness.contracts.abilities.CountsContacts`."""
         counted = self._control.ask("mend", fault=_COUNTING)["links"]
         return [(source, dest) for source, dest, packets in counted if packets] if counted else None
 

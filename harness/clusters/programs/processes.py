@@ -15,6 +15,7 @@ from splitbrain.harness.clusters.linux.node import as_program, dial, user_of
 from splitbrain.harness.clusters.linux.node_output import ReportFiles, Reports, UnfinishedOutput, locate_reports
 from splitbrain.harness.clusters.programs.configuration import PATH, Node, View, launch
 from splitbrain.harness.clusters.programs.supervisor import Control
+from splitbrain.harness.contracts import cluster as contracts
 from splitbrain.harness.contracts.abilities import CALLS_URL, PROBE_PRIORITY
 from splitbrain.harness.contracts.aimed_faults import NODES, Trigger, TriggerHit
 from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Daemon, Exit, Finished, System, SystemNode
@@ -40,7 +41,7 @@ POLL_SHARE = 0.05
 ACCEPT_S_MAX = 1.0
 
 
-class Processes:
+class Processes(contracts.Processes):
     """The capability to start, kill, pause and resume simulated programs.
 
     The cluster's `create` sets `nodes`, `path` and `view`. `allowed_failure(node)` returns a reason if a
@@ -74,7 +75,6 @@ class Processes:
         return self._kills[node]
 
     def exits(self, since: int) -> Sequence[Exit]:
-        """See `harness.contracts.cluster.ReportsExits`."""
         self._collect_exits()
         return self._exits[since:]
 
@@ -83,7 +83,6 @@ class Processes:
         return self._change("kill", nodes, allowed=(RUNNING, PAUSED), wanted=STOPPED)
 
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
-        """See `harness.contracts.cluster.Signals`."""
         [named] = self._named([node])
         if (state := self.states()[node]) != RUNNING:
             return Evidence(Status.SKIPPED, why=f"the node was {state}")
@@ -94,7 +93,6 @@ class Processes:
         return await signalled(self._control, node, programs, number, wait_s, main_only=main_only)
 
     async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
-        """See `harness.contracts.target.ReplacesPrograms`."""
         [named] = self._named([node])
         self._collect_exits()
         self.nodes = {**self.nodes, node: replace(named, daemons=daemons)}
@@ -299,14 +297,12 @@ class Commands:
         self._outputs_by_url: dict[str, Path] = {}
 
     def printed_bytes(self, url: str) -> int:
-        """See `harness.contracts.abilities.MeasuresOutput`."""
         try:
             return self._outputs_by_url[url].lstat().st_size
         except KeyError, OSError:
             return 0
 
     async def execute(self, name: str, command: Command) -> Finished:
-        """See `harness.contracts.cluster.RunsCommands`."""
         node = self._processes.nodes[check_nodes(self._processes.nodes, [name])[0]]
         files = _report_files(node, command) if command.report else None
         with self._reports.watching(files):
@@ -481,7 +477,7 @@ _POLL_S, _POLL_SHARE = 0.002, 0.1
 async def signalled(
     control: Control, node: str, programs: Collection[str], number: int, wait_s: float, *, main_only: bool
 ) -> Evidence:
-    """Signals a running node, and waits until its `programs` have exited. See `harness.contracts.cluster.Signals`."""
+    """Signals a running node, and waits until its `programs` have exited."""
     now = asyncio.get_running_loop().time
     began_s, count = now(), control.ask("signal", node=node, number=number, main_only=main_only)["signalled"]
     while True:

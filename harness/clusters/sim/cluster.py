@@ -58,6 +58,8 @@ class SimCluster(Cluster):
             always run as processes.
     """
 
+    is_simulated = True
+    reports_exits = True
     name: ClassVar[str] = "sim"
     nodes: tuple[str, ...]
     network: SimNetwork
@@ -116,7 +118,6 @@ class SimCluster(Cluster):
         self._wire(Link)
         self._cpus = Cpus(self._machines)
         self.limits = SimulatedLimits(self._cpus.set_rates)
-        self.files = None
         self.disks = SimDisks(self._machines)
         self.processes = SimProcesses(self._machines, self.disks.allowed_failure)
         self.clocks = SimClocks({name: machine.clock for name, machine in self._machines.items()}, self._loop)
@@ -136,14 +137,12 @@ class SimCluster(Cluster):
 
     @classmethod
     def kinds(cls) -> Mapping[str, type[Cluster]]:
-        """See `harness.contracts.cluster.HasKinds`."""
         from splitbrain.harness.clusters.programs.cluster import ProgramsCluster
 
         return {"programs": ProgramsCluster}
 
     @classmethod
     def kind_for(cls, target: Target, options: Mapping[str, Any]) -> type[Cluster]:
-        """See `harness.contracts.cluster.HasKinds`."""
         service = getattr(target, "service", None)
         if isinstance(service, LineService):
             from splitbrain.harness.clusters.programs.maelstrom import SimulatedLines
@@ -159,25 +158,20 @@ class SimCluster(Cluster):
         return []
 
     def delay_links(self, delays: Delays) -> None:
-        """See `harness.contracts.system.DelaysLinks`."""
         self._network = partial(self._network, delays=delays)
         self._wire(Link)
 
     def tap(self, tap: MessageObserver) -> None:
-        """See `harness.traffic.recording.Tapped`."""
         self._wire(partial(TappedLink, tap=tap, cluster=self))
         self._connection = partial(TappedConnection, tap=tap)
 
     def enforce(self, quotas: Quotas) -> None:
-        """See `harness.contracts.quotas.EnforcesQuotas`."""
         self._quotas = quotas
 
     def set_capacities(self, capacities: Mapping[str, float]) -> None:
-        """See `harness.contracts.abilities.ProvidesCapacity`."""
         self.limits.set_capacities(capacities)
 
     def traffic(self) -> Mapping[str, Any]:
-        """See `harness.contracts.abilities.ProvidesCapacity`."""
         return self._cpus.traffic()
 
     def state(self, node: str) -> str:
@@ -270,7 +264,6 @@ class SimCluster(Cluster):
         )
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
-        """See `harness.contracts.cluster.ReportsExits`."""
         return self._exits[since:]
 
     async def collect_logs(self, directory: Path) -> None:

@@ -9,7 +9,7 @@ from splitbrain.harness.basics.errors import NodeError, UsageError, check_nodes
 from splitbrain.harness.clusters.linux.data_files import PROBE
 from splitbrain.harness.clusters.sim.disk import SimDisk
 from splitbrain.harness.clusters.sim.machine import KILLED, LOST_POWER, PAUSED, RUNNING, STOPPED, Machine, Process
-from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
+from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Disks, Impairment, Processes
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.harness.node import Node
 
@@ -21,7 +21,7 @@ START_S_MAX = 30.0
 LOG_LINES_SHOWN = 15
 
 
-class SimProcesses:
+class SimProcesses(Processes):
     """The capability to kill, start, pause and resume simulated nodes.
 
     The cluster's `create` sets `service` to the node class and its options. `allowed_failure(node)` returns a reason if
@@ -45,7 +45,7 @@ class SimProcesses:
         return evidence
 
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
-        """See `harness.contracts.cluster.Signals`. A store has no shutdown code, but its unsynced data survives."""
+        """A store has no shutdown code, but its unsynced data survives."""
         [machine] = self._named([node])
         if machine.state != RUNNING:
             return _skipped(f"the node was {machine.state}")
@@ -154,7 +154,7 @@ PATIENCE_S = 0.05
 """A test sync counts as hung once it has taken this much longer than the slowest normal sync."""
 
 
-class SimDisks:
+class SimDisks(Disks):
     """The capability to impair, power off and corrupt the simulated disks."""
 
     def __init__(self, machines: Mapping[str, Machine]) -> None:
@@ -228,7 +228,6 @@ class SimDisks:
         return evidence
 
     async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
-        """See `harness.contracts.cluster.WipesDisks`."""
         self._damaged.discard(node)
         return Evidence(Status.APPLIED, self._named([node])[0].disk.erase())
 

@@ -14,6 +14,7 @@ from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.clusters.sim.disk import MountedDisk, SimDisk
 from splitbrain.harness.clusters.sim.loop import SECOND_NS, MonotonicClock, NodeLoop, SimLoop, Timer
 from splitbrain.harness.contracts.abilities import CLIENTS, Dependency
+from splitbrain.harness.contracts.cluster import Clocks
 from splitbrain.harness.contracts.system import Exit
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.harness.native import plain_copy
@@ -316,7 +317,6 @@ class Cpus:
         return {name: self._cpus[name].busy_ns.total() for name in rates}
 
     def traffic(self) -> dict[str, Any]:
-        """See `harness.contracts.abilities.ProvidesCapacity`."""
         dependencies = [
             {"caller": caller, "callee": callee} | {name: dict(by_second) for name, by_second in counts.items()}
             for (caller, callee), counts in sorted(self._counts.items())
@@ -457,7 +457,7 @@ class SimClock:
         return self.monotonic_clock.shown_ns(self._loop.now_ns)
 
 
-class SimClocks:
+class SimClocks(Clocks):
     """The capability to skew the nodes' wall clocks in the Python simulator, or to make them drift."""
 
     def __init__(self, clocks: Mapping[str, SimClock], loop: SimLoop) -> None:
@@ -475,7 +475,6 @@ class SimClocks:
         return Evidence(Status.APPLIED, {"offset_ms": self._read_ms(node), "ppm": clock.ppm})
 
     async def drift_all(self, node: str, ppm: int) -> Evidence:
-        """See `harness.contracts.abilities.SimulatedClocks`."""
         clock = self._clock(node)
         clock.set(clock.offset_ns, ppm, ppm)
         rates = {"ppm": clock.ppm, "monotonic_ppm": clock.monotonic_clock.ppm}

@@ -12,7 +12,7 @@ from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.clusters.sim.machine import PAUSED, STOPPED, Machine, Process, copy_body
 from splitbrain.harness.contracts.abilities import Dependency, Disruption
-from splitbrain.harness.contracts.cluster import Drops, Shape, combine
+from splitbrain.harness.contracts.cluster import Drops, Network, Shape, combine
 from splitbrain.harness.contracts.system import Delays
 from splitbrain.harness.history.faults import Evidence, Status
 from splitbrain.harness.node import RpcError
@@ -181,7 +181,7 @@ class Link:
 # of the links.
 
 
-class SimNetwork:
+class SimNetwork(Network):
     """A network with one link for every ordered pair of nodes. Each node also has a link to itself.
 
     `base` holds packet faults that apply for the whole run, except on a node's link to itself. `make` creates each
@@ -257,7 +257,6 @@ class SimNetwork:
         return sorted((link.source, link.dest) for link in self._pairs() if link.sent)
 
     async def contacts(self) -> Sequence[tuple[str, str]]:
-        """See `harness.contracts.abilities.CountsContacts`."""
         return await self.dependencies()
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:

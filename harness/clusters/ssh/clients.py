@@ -62,7 +62,7 @@ class Clients:
         return None
 
     async def start(self, name: str, argv: Sequence[str]) -> socket.socket:
-        """See `harness.contracts.cluster.StartsClients`. Raises `Unsupported` if there is a `problem`."""
+        """Raises `Unsupported` if there is a `problem`."""
         if reason := await self.problem():
             raise Unsupported(f"on the ssh cluster, {reason}")
         assert self._gateway is not None and self._programs is not None, "opened"

@@ -362,7 +362,7 @@ class SshCluster(AgentCluster):
 
     name: ClassVar[str] = "ssh"
     threads_per_node: ClassVar[int] = 3
-    has_real_network: ClassVar[bool] = True
+    has_real_network = True
     """Whether the machines have their own distances, so that a plan's regions only label them."""
 
     def __init__(self, nodes: Sequence[str], streams: Streams, run_id: str, **options: Any) -> None:
@@ -383,7 +383,9 @@ class SshCluster(AgentCluster):
         }
         agents = self._agents()
         self.network = SpreadNetwork({node: RemoteNetwork(agent) for node, agent in agents.items()})
-        self.processes = SpreadProcesses({node: RemoteProcesses(agent) for node, agent in agents.items()})
+        self.processes: SpreadProcesses = SpreadProcesses(
+            {node: RemoteProcesses(agent) for node, agent in agents.items()}
+        )
         self.clocks = SpreadClocks({node: RemoteClocks(agent) for node, agent in agents.items()})
         self.limits = SpreadLimits({node: RemoteLimits(agent) for node, agent in agents.items()})
         self.disks = SpreadDisks({node: RemoteDisks(agent) for node, agent in agents.items()})
@@ -465,7 +467,6 @@ class SshCluster(AgentCluster):
         self._tasks = [asyncio.create_task(self._reconnect_once(node)) for node in self.nodes]
 
     def place(self, node: str) -> Place:
-        """See `harness.contracts.cluster.RunsCommands`."""
         return Place(node, self._addresses, str(home_of(run_directory(self.run_name), node)))
 
     async def dial(self, node: str, port: int) -> socket.socket:
@@ -474,7 +475,6 @@ class SshCluster(AgentCluster):
         return await connect(self._addresses[node], port)
 
     def address(self, node: str) -> str:
-        """See `harness.contracts.cluster.StartsClients`."""
         return self._addresses[node]
 
     async def start_client(self, name: str, argv: Sequence[str]) -> socket.socket:

@@ -9,6 +9,7 @@ from typing import Any
 
 from waiting import fastest
 
+import splitbrain
 from splitbrain.harness.clusters.linux import disks
 from splitbrain.harness.contracts.cluster import Corruption, Impairment
 from splitbrain.harness.contracts.system import NodeService
@@ -17,7 +18,7 @@ from splitbrain.harness.history.faults import Status
 NEEDS = frozenset(disks.NEEDS)
 
 
-class Storing:
+class Storing(splitbrain.Target):
     """As much of a target as a cluster looks at."""
 
     name = "storing"

@@ -18,6 +18,7 @@ from typing import Any
 from controller_process import ControllerProcess
 from waiting import eventually
 
+import splitbrain
 from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.clusters.docker import engine, image
 from splitbrain.harness.clusters.docker.cluster import DockerCluster
@@ -27,7 +28,7 @@ from splitbrain.harness.contracts.system import NodeService
 NODES = ("n1", "n2", "n3")
 
 
-class Target:
+class Target(splitbrain.Target):
     """As much of a target as a cluster looks at."""
 
     name = "beating"

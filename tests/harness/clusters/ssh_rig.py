@@ -21,6 +21,8 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
+import splitbrain
+
 HERE = Path(__file__).parent
 sys.path[:0] = [str(HERE / "linux")]
 
@@ -196,7 +198,7 @@ class Rig:
         return self.options(hosts=hosts, known_hosts=str(known)) | more
 
 
-class Target:
+class Target(splitbrain.Target):
     """As much of a target as a cluster looks at."""
 
     name = "beating"

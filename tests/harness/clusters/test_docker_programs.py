@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from docker_support import NODES, cluster, create_and_start, is_ahead, nothing, traces
 
+import splitbrain
 from splitbrain.harness.basics.errors import ClusterError, NodeError, UsageError
 from splitbrain.harness.clusters.docker import engine, image
 from splitbrain.harness.clusters.docker.cluster import DockerCluster
@@ -22,7 +23,7 @@ LOOKING = Path(__file__).with_name("looking_around.py").read_text(encoding="utf-
 HOSTILE = "'; touch /tmp/owned; $(touch /tmp/owned) `touch /tmp/owned` \\n%s\n"
 
 
-class Programs:
+class Programs(splitbrain.Target):
     """A target of two programs per node, which the base image has."""
 
     name = "programs"

@@ -11,6 +11,7 @@ import pytest
 from docker_support import cluster
 from waiting import eventually
 
+import splitbrain
 from splitbrain.harness.basics.errors import ClusterError, NodeError, Unsupported
 from splitbrain.harness.clusters.docker import engine, launch
 from splitbrain.harness.clusters.linux import ledger
@@ -31,7 +32,7 @@ pytestmark = pytest.mark.docker
 
 
 @dataclass
-class Services:
+class Services(splitbrain.Target):
     system: System
     programs: dict[str, Daemon]
     name: str = "services"

@@ -31,9 +31,7 @@ def test_each_cluster_answers_for_each_power_and_a_broken_plugin_is_a_reason(mon
 
 def test_what_depends_on_machines_is_no_yes(monkeypatch: pytest.MonkeyPatch) -> None:
     class Elsewhere(Good):
-        @classmethod
-        def probe_hosts(cls, options: object) -> dict[str, object]:
-            raise AssertionError("nobody named a machine")
+        has_real_network = True
 
     monkeypatch.setattr(plugins, "names", lambda kind: ["far"])
     monkeypatch.setattr(plugins, "load", lambda kind, name: Elsewhere)

@@ -14,6 +14,7 @@ from prerequisites import needs_groups
 from process_support import NODES, cluster, on_cluster
 from shaping_scene import packets_are_shaped_and_refused
 
+import splitbrain
 from splitbrain.harness.basics.errors import ClusterError, NodeError, Unsupported, UsageError
 from splitbrain.harness.basics.procfs import Identity
 from splitbrain.harness.clusters.linux import ledger, limits
@@ -27,7 +28,7 @@ HERE = Path(__file__).parent
 PORTS = {"first": 8001, "second": 8002}
 
 
-class Programs:
+class Programs(splitbrain.Target):
     """A target of two programs per node. The environment's `broken` names one that does not exist."""
 
     name = "programs"

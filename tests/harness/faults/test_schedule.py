@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.harness.basics.errors import HarnessError
 from splitbrain.harness.basics.randomness import Streams
-from splitbrain.harness.contracts.nemesis import FaultImpact, opening_draw
+from splitbrain.harness.contracts.nemesis import FaultImpact, Nemesis, opening_draw
 from splitbrain.harness.faults.injector import FaultInjector, InForce, healing
 from splitbrain.harness.faults.schedules import schedule
 from splitbrain.harness.generators import any as any_of
@@ -25,7 +25,7 @@ SECOND = 1_000_000_000
 NODES = ["n1", "n2", "n3"]
 
 
-class Fake:
+class Fake(Nemesis):
     """A nemesis that keeps a diary, and fails where it is told to."""
 
     family: ClassVar[str] = "fake"

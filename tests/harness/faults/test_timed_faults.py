@@ -8,6 +8,7 @@ import pytest
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.randomness import Streams
+from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.faults.schedules import schedule
 from splitbrain.harness.faults.timing import timed_faults
 from splitbrain.harness.generators import simulate, time_limit
@@ -23,7 +24,7 @@ TIMES = {
 }
 
 
-class Fake:
+class Fake(Nemesis):
     """As much of a nemesis as a schedule needs."""
 
     family = "fake"

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import Command, Finished
 from splitbrain.harness.contracts.target import Kind, SuiteCommand
 from splitbrain.harness.history.events import command_executions
@@ -30,8 +31,10 @@ class Ran(NamedTuple):
     type: Type
 
 
-class Nodes:
+class Nodes(Cluster):
     """Commands take a random time. Those with the argument `killed` or `endless` behave accordingly."""
+
+    runs_programs = True
 
     def __init__(self, random: Random) -> None:
         self._random = random

@@ -6,11 +6,12 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.contracts.cluster import Network
 from splitbrain.harness.loads import command_results
 
 
 @dataclass
-class Unreachable:
+class Unreachable(Network):
     """A network on which the commands of `tests` never connected to another node."""
 
     servers: list[str]

@@ -35,7 +35,7 @@ def test_a_lagging_replica_gets_more_time_if_the_run_may_be_extended(may_extend:
     async def replica(cluster: Any, node: str) -> dict[str, str]:
         return {"key": "old" if node == "n3" and next(asked) < lags else "new"}
 
-    target, cluster = SimpleNamespace(replica=replica), SimpleNamespace(nodes=NODES)
+    target, cluster = SimpleNamespace(replica=replica, membership=None), SimpleNamespace(nodes=NODES)
     with asyncio.Runner(loop_factory=SimLoop) as runner:
         compared = runner.run(replicas.compare_replicas(target, cluster, may_extend=may_extend))
         assert runner.get_loop().time() <= replicas.LAG_S_MAX + replicas.LAG_PAUSE_S
@@ -47,7 +47,7 @@ def test_a_lagging_replica_gets_the_patience_of_the_run(lag_s: float, agree: boo
     async def replica(cluster: Any, node: str) -> dict[str, str]:
         return {"key": "old" if node == "n3" and asyncio.get_running_loop().time() < lag_s else "new"}
 
-    target, cluster = SimpleNamespace(replica=replica), SimpleNamespace(nodes=NODES)
+    target, cluster = SimpleNamespace(replica=replica, membership=None), SimpleNamespace(nodes=NODES)
     with asyncio.Runner(loop_factory=SimLoop) as runner:
         compared = runner.run(replicas.compare_replicas(target, cluster, patience_s=85))
         assert runner.get_loop().time() <= min(lag_s, 85) + replicas.LAG_PAUSE_S

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from splitbrain.harness.basics.errors import NodeError
 from splitbrain.harness.clusters.sim.cluster import SimCluster
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.faults.injector import InForce
 from splitbrain.harness.history.faults import Evidence, Status, fault_spans
@@ -146,7 +147,7 @@ class Frail:
         return {"n1": Evidence(Status.APPLIED, {"pid": 7})}
 
 
-class Lab:
+class Lab(Cluster):
     def __init__(self, failures: int = 0, *, restart: bool = True) -> None:
         self.processes = Frail(failures)
         self.nodes = ["n1"]

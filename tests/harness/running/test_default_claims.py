@@ -8,6 +8,7 @@ import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.clusters.sim.machine import Process
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -100,7 +101,7 @@ def test_a_target_can_allow_exits(member: str, value: Any, tmp_path: Path, monke
 @pytest.mark.system
 def test_the_watchdog_finds_crashes_on_other_clusters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     break_n1(monkeypatch, from_start=1, after_s=1.5)
-    monkeypatch.setattr("splitbrain.harness.observers.monitors.ReportsExits", type("Other", (), {}))
+    monkeypatch.setattr(SimCluster, "reports_exits", False)
     assert findings(execute(resolve(plan()), tmp_path)) == ["crash"]
 
 

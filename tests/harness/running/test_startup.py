@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.errors import NodeError
-from splitbrain.harness.contracts.cluster import starts_by_heals_ns
+from splitbrain.harness.contracts.cluster import Cluster, starts_by_heals_ns
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import (
     Command,
@@ -27,9 +27,12 @@ from splitbrain.harness.running.starting import Restarts, Startup
 from tests.support.simulated import in_virtual_time
 
 
-class Scripted:
+class Scripted(Cluster):
     """A cluster and its target. `lives` holds the duration and exit status of each start of a node; a node without
     further entries keeps running. `statuses` holds the results of each command, which succeeds after those."""
+
+    runs_programs = True
+    reports_exits = True
 
     name = "scripted"
 

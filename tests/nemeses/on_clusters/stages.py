@@ -11,6 +11,7 @@ from typing import Any
 
 import ssh_rig
 
+import splitbrain
 from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.clusters.docker.cluster import DockerCluster
 from splitbrain.harness.clusters.process.cluster import ProcessCluster
@@ -25,7 +26,7 @@ SCENE_S = 300.0
 Scene = Callable[[Cluster], Awaitable[None]]
 
 
-class Target:
+class Target(splitbrain.Target):
     """As much of a target as a cluster looks at."""
 
     name = "probing"

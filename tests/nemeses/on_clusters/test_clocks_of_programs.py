@@ -11,6 +11,7 @@ import pytest
 from stages import STAGES, options
 from waiting import eventually
 
+import splitbrain
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.contracts.system import CommandService, Daemon
@@ -21,7 +22,7 @@ from splitbrain.targets.redis.target import FIRST_PORT, server_daemon
 HOUR_MS = 3_600_000.0
 
 
-class Programs:
+class Programs(splitbrain.Target):
     """Every node runs both, each by itself."""
 
     name = "programs"

@@ -73,9 +73,9 @@ class Disks:
         return {self._storing: Evidence(Status.APPLIED, {"affected_accesses": self._writes})}
 
 
-def observed(disks: Any, write: Any) -> list[str]:
+def observed(disks: Any, write: Any, *, is_simulated: bool = True) -> list[str]:
     """Returns the facts of the clients' nodes n1 and n2. n3 has no clients."""
-    cluster = SimpleNamespace(disks=disks, processes=disks)
+    cluster = SimpleNamespace(is_supervised=is_simulated, disks=disks, processes=disks)
     servers = replace(Deployment(Server(), Server(), Server(), hidden=1).servers, cluster=cluster)
     return list(virtually(observed_syncs(servers, servers.nodes, lambda: nullcontext(write))).values())
 
@@ -110,7 +110,9 @@ def test_the_syncs_of_each_server(name: str) -> None:
 def test_the_storage_of_a_server_that_syncs_beside_a_tmpfs(period: int, writes_first: bool, storage: str) -> None:
     disks = Disks(Program("n1", period), storing="n1", writes_first=writes_first)
     node = SystemNode("n1", container=Container("image", (Mount("/data", "data", temporary=True),)))
-    servers = replace(Deployment().servers, system=System((node,)), cluster=SimpleNamespace(disks=disks))
+    servers = replace(
+        Deployment().servers, system=System((node,)), cluster=SimpleNamespace(is_supervised=True, disks=disks)
+    )
     facts = virtually(facts_of(servers, {"n1": SelfReport("etcd")}, lambda: nullcontext(disks.write)))
     assert facts["n1"]["storage"] == storage
 
@@ -120,4 +122,5 @@ def test_nothing_is_concluded_from_failed_writes_or_real_disks() -> None:
         raise Indeterminate({"type": "timeout"})
 
     assert observed(Disks(), fail) == []
-    assert observed(object(), Disks().write) == []
+    disks = Disks()
+    assert observed(disks, disks.write, is_simulated=False) == []

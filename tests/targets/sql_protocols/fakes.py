@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from splitbrain.harness.clusters.sim.loop import SimLoop
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.targets.postgresql.protocol import FLAVOR
@@ -121,7 +122,7 @@ class FakeSession:
         }.get(statement, statement)
 
 
-class Deployment:
+class Deployment(Cluster):
     """The servers n1, n2 and so on. Clients use all of them, except the last `hidden` ones."""
 
     disks = None

@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.basics.plugins import adapted
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.client import Failed
-from splitbrain.harness.contracts.target import Position
+from splitbrain.harness.contracts.target import Position, Target
 from splitbrain.harness.faults.promotion import Standbys, catch_up, examine_standbys
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.observers import replicas
@@ -43,7 +44,7 @@ def experiment(answers: Mapping[str, Iterator[Any]]) -> Any:
     plan = SimpleNamespace(workload=SimpleNamespace(name="set"), value_size=0, timeout=1)
     target = SimpleNamespace(client=lambda _workload, _cluster, node: Reader(next(answers[node])))
     system, load = SimpleNamespace(serving=list(answers)), SimpleNamespace(has_clients=True)
-    return SimpleNamespace(plan=plan, target=target, system=system, load=load)
+    return SimpleNamespace(plan=plan, target=adapted(target, Target), system=system, load=load)
 
 
 def virtually(work: Any) -> Any:

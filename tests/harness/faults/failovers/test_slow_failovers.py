@@ -14,8 +14,8 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.judged_run import Keep, run_and_judge
 from splitbrain.harness.campaign import phases
 from splitbrain.harness.cli.main import cli
+from splitbrain.harness.clusters.programs.cluster import ProgramsCluster
 from splitbrain.harness.contracts.checker import NO_CLAIM, Claim
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.gate import claims_file, scheduler
 from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.plans.plan import Plan, PluginSpec
@@ -115,7 +115,7 @@ def test_a_run_that_only_compares_replicas_waits_for_no_promotion() -> None:
 
 @pytest.mark.parametrize("has_promotion", [False, True])
 def test_a_primary_that_an_operator_replaces_is_not_deposed_again_and_again(has_promotion: bool) -> None:
-    space = replace(space_of(), cluster=SupervisedCluster, has_promotion=has_promotion)
+    space = replace(space_of(), cluster=ProgramsCluster, has_promotion=has_promotion)
     profile = Profile(failover_s=1.5, failover_ending=Ending.FAILOVER)
     names = {schedule.name for schedule in catalogue(space, profile, 0, Random(1))}
     assert ("late-replies" in names) != has_promotion

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.contracts.cluster import StartsClients
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import Layout
 from splitbrain.harness.faults.distant_clients import views
@@ -23,8 +23,10 @@ NODES = ("n1", "n2", "n3")
 LAYOUT = Layout({"east": ("n1", "n2"), "west": ("n3",)}, {("east", "west"): 0.04, ("west", "east"): 0.04})
 
 
-class Echoing:
+class Echoing(Cluster):
     """A cluster whose nodes return every request. The test holds the nodes' ends of the sockets."""
+
+    runs_programs = True
 
     def __init__(self) -> None:
         self.accepted: list[socket.socket] = []
@@ -79,7 +81,7 @@ def test_a_socket_carries_all_data_in_order_and_then_the_close() -> None:
         loop, cluster = asyncio.get_running_loop(), Echoing()
         async with background() as spawn:
             view = views(cluster, LAYOUT, NODES, InForce(NODES), spawn)["n1"]
-            assert isinstance(view, StartsClients)
+            assert view.runs_programs
             began = loop.time()
             _, writer = await asyncio.open_connection(sock=await view.dial("n3", 80))
             reader, accepted = await asyncio.open_connection(sock=cluster.accepted[0])
