@@ -15,7 +15,8 @@ twice. A register holds a single value, so one of two concurrent writes is lost.
 - *Whatever a response shows is durable on the responding server.* Other servers may receive an update earlier. If the
   accepting server crashes in between, it gets the update back from them, under the replica name that it used before.
 - *Replication and anti-entropy* work as in `Epidemic`, and the digest is a version vector. A server that has fallen
-  behind gets all that it lacks in one message, because a part could hold an effect without its cause.
+  behind gets all that it lacks in one message, because a part could hold an effect without its cause. On real
+  nodes a message holds at most 16 MB, so a server cannot catch up on more than about 100,000 changed entries.
 - *Tombstones* of set and sequence elements are never collected. A tombstone may be deleted only when every server has a
   copy, including servers that are down or isolated, and no message about the element is in flight. A single unreachable
   server would block collection. Sets and sequences therefore grow with every update.
