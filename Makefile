@@ -29,7 +29,7 @@ SYSTEM := $(TEST) $(VENV)/.extra-test-system
 LINT := $(TEST) $(VENV)/.extra-lint
 
 demo: $(VENV)/.built
-	$(BIN)/splitbrain compare raft multi-leader --workload bank,checkout,timeline,dns --seed 1
+	$(BIN)/splitbrain compare raft crdt --workload bank,checkout,timeline,dns --nodes 3 --seed 1
 
 setup: $(SYSTEM) $(LINT)
 

@@ -50,8 +50,14 @@ class Bank(CollectionChecker):
     figures: ClassVar[Mapping[str, str]] = {
         "units of money made": "money_made",
         "units of money lost": "money_lost",
+        "units of money overdrawn": "money_overdrawn",
         "audits that found a wrong total": "wrong_total",
         "audits that found an account overdrawn": "negative_balance",
+    }
+    totals: ClassVar[Mapping[str, str]] = {
+        **dict.fromkeys(("units of money made", "units of money lost", "units of money overdrawn"), "money"),
+        "audits that found a wrong total": "reads",
+        "audits that found an account overdrawn": "reads",
     }
 
     @declared("bank")
@@ -72,14 +78,17 @@ class Bank(CollectionChecker):
         """Checks the total of every read, and the refusals for insufficient funds.
 
         `stats` has `reads`, `transfers` (acknowledged) and a count per anomaly kind. If the option `total` is not set,
-        `total_taken_for_right` is the sum that the checker assumed. If `total` is set, `money_made` and `money_lost`
-        are the largest surplus and shortfall in the final reads.
+        `total_taken_for_right` is the sum that the checker assumed. If `total` is set, it is `money`, and `money_made`
+        and `money_lost` are the largest surplus and shortfall in the final reads. `money_overdrawn` is the largest sum
+        of forbidden negative balances in one read.
 
         The result is inconclusive if there is no read, or only one read and no `total`. Raises `HistoryError`.
         """
         result = super().check(history, budget=budget)
         result = with_refusals(result, history, partial(of_bank, opening=self.opening))
-        return replace(result, stats={**result.stats, **self._ending(history)})
+        overdrawn = _deepest_overdraft(history) if result.stats.get("negative_balance") else 0
+        money = {"money": self.total, "money_overdrawn": overdrawn, **self._ending(history)}
+        return replace(result, stats={**result.stats, **money})
 
     def report(self, history: History) -> native.CollectionReport:
         return native.check_bank(
@@ -110,6 +119,11 @@ class Bank(CollectionChecker):
         if self.accounts is None or self.total is None:
             return None
         return PrefixStream(self, (*KINDS, WRONG_REFUSAL), so_far)
+
+
+def _deepest_overdraft(history: History) -> int:
+    reads = (_balances(read) or () for read in requests(history, "transfer", "read"))
+    return max((-sum(min(balance, 0) for balance in balances) for balances in reads), default=0)
 
 
 def _balances(request: Request) -> list[int] | None:

@@ -40,6 +40,11 @@ class Cart(Checker):
         "items that came back": "came_back",
         "items doubled": "doubled",
     }
+    totals: ClassVar[Mapping[str, str]] = {
+        "items lost": "added",
+        "items that came back": "removed",
+        "items doubled": "added",
+    }
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     def check(self, history: History, *, budget: Budget) -> Result:

@@ -38,6 +38,7 @@ class NoLostMessage(NothingLost):
         "acknowledged messages lost": "lost_message",
         "messages doubled": "doubled_message",
     }
+    totals: ClassVar[Mapping[str, str]] = {"acknowledged messages lost": "acknowledged", "messages doubled": "entries"}
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_message",)}
 
 
@@ -47,6 +48,10 @@ class CausalOrder(Checker):
     figures: ClassVar[Mapping[str, str]] = {
         "answers shown without their question": "answer_without_question",
         "answers shown before their question": "answer_before_question",
+    }
+    totals: ClassVar[Mapping[str, str]] = {
+        "answers shown without their question": "answers",
+        "answers shown before their question": "answers",
     }
 
     def check(self, history: History, *, budget: Budget) -> Result:

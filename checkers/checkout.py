@@ -48,6 +48,7 @@ class NoOversell(Checker):
     """
 
     figures: ClassVar[Mapping[str, str]] = {"units oversold": "units_oversold"}
+    totals: ClassVar[Mapping[str, str]] = {"units oversold": "units_sold"}
 
     @declared("no-oversell")
     def __init__(self, *, stock: Annotated[int, Takes(COUNT)]) -> None:
@@ -104,6 +105,7 @@ class NoLostOrder(JudgesEveryNode):
         "acknowledged orders lost": "lost_order",
         "orders doubled": "doubled_order",
     }
+    totals: ClassVar[Mapping[str, str]] = {"acknowledged orders lost": "acknowledged", "orders doubled": "orders"}
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_order",)}
 
     def check(self, history: History, *, budget: Budget) -> Result:

@@ -37,6 +37,7 @@ class CounterBounds(CollectionChecker):
     kinds: ClassVar[tuple[str, ...]] = KINDS
     final: ClassVar[tuple[str, ...]] = KINDS
     figures: ClassVar[Mapping[str, str]] = {"reads that missed additions": "below_bounds"}
+    totals: ClassVar[Mapping[str, str]] = {"reads that missed additions": "reads"}
 
     @declared("counter-bounds")
     def __init__(self, *, initial: Annotated[int, Takes(SUMMAND)] = 0) -> None:

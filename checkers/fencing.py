@@ -46,6 +46,7 @@ class Fencing(Checker):
     """
 
     figures: ClassVar[Mapping[str, str]] = {"writes accepted with an old token": "old_token"}
+    totals: ClassVar[Mapping[str, str]] = {"writes accepted with an old token": "writes"}
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the tokens. `stats` has `acquired`, `writes`, `refused` and a count per anomaly kind.

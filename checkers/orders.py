@@ -24,3 +24,4 @@ class ExactlyOnce(NothingLost):
         "orders doubled": "doubled_order",
     }
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_order",)}
+    totals: ClassVar[Mapping[str, str]] = {"acknowledged orders lost": "acknowledged", "orders doubled": "entries"}

@@ -32,6 +32,7 @@ class NoLostPost(NothingLost):
         "acknowledged posts lost": "lost_post",
         "posts doubled": "doubled_post",
     }
+    totals: ClassVar[Mapping[str, str]] = {"acknowledged posts lost": "acknowledged", "posts doubled": "entries"}
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_post",)}
 
 
@@ -39,6 +40,7 @@ class OwnPostsSeen(Checker):
     """Timelines: once a post is acknowledged, its author sees the post on the timeline (read your writes)."""
 
     figures: ClassVar[Mapping[str, str]] = {"own posts not seen": "own_post_missing"}
+    totals: ClassVar[Mapping[str, str]] = {"own posts not seen": "acknowledged"}
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks that clients read their own posts. Each missing post is reported once.
@@ -75,6 +77,7 @@ class PostsInOrder(Checker):
     """Timelines: if post A was acknowledged before post B was made, A is listed before B."""
 
     figures: ClassVar[Mapping[str, str]] = {"posts shown in the wrong order": "wrong_order"}
+    totals: ClassVar[Mapping[str, str]] = {"posts shown in the wrong order": "posts"}
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the order of posts. Each pair of posts in the wrong order is reported once.

@@ -42,6 +42,7 @@ class TotalQueue(CollectionChecker, JudgesEveryNode):
     name: ClassVar[str] = "total-queue"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     figures: ClassVar[Mapping[str, str]] = {"elements lost": "lost", "elements that came out twice": "duplicate"}
+    totals: ClassVar[Mapping[str, str]] = {"elements lost": "acknowledged", "elements that came out twice": "dequeued"}
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     @declared("total-queue")

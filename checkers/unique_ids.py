@@ -26,6 +26,7 @@ class UniqueIds(CollectionChecker):
     kinds: ClassVar[tuple[str, ...]] = KINDS
     final: ClassVar[tuple[str, ...]] = KINDS
     figures: ClassVar[Mapping[str, str]] = {"identifiers given twice": "duplicate"}
+    totals: ClassVar[Mapping[str, str]] = {"identifiers given twice": "acknowledged"}
 
     def report(self, history: History) -> native.CollectionReport:
         """Checks for duplicates. `stats` has `attempted`, `acknowledged`, `duplicate` and `range` (of integer ids).

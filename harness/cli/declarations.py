@@ -189,13 +189,14 @@ def gate(**given: Any) -> int:
 @click.argument("targets", nargs=-1, metavar="TARGET...", shell_complete=names("targets"))
 @click.option("--all", "every", is_flag=True, help="Compare all installed targets that run in the simulator.")
 @options.plan_options(workload="one that all targets support")
-@options.seeds_option(shown="3 in the simulator without --seed, else 1", most=1000)
+@options.seeds_option(shown="1", most=1000)
 @click.option(
     "--no-extra-runs",
     is_flag=True,
     help='Make only the runs of the plan. A label that needs further runs then says "not tested".',
 )
 @options.batch_options()
+@options.ray_option
 @options.markdown_option
 @click.option(
     "--csv",
@@ -212,9 +213,9 @@ def compare(**given: Any) -> int:
     A TARGET is a compose file, a target file or a name, optionally followed by :OPTION=VALUE,... The option `label`
     names it in the results. Without TARGETs, the plan's `contenders` are compared.
 
-    Unless the plan or --nemesis chooses the faults, the leader and then each node is cut off from the others.
-    `--nemesis none` compares without faults. With several workloads, one city is cut off from another instead, and
-    the output says for each workload which target to choose, and what that costs.
+    Each target runs each workload once without faults. Unless the plan or --nemesis chooses the faults, its nodes are
+    in two cities, and each side is then cut off in turn. A target is recommended only if it kept the workload's rule in
+    every run, and one of them cut off its primary. `--nemesis none` compares without faults.
 
     Every target runs with every seed, and a seed counts only if all have finished it within the budget. --markdown
     replaces only the previous table in its file.
@@ -225,7 +226,7 @@ def compare(**given: Any) -> int:
     \b
     Examples:
       splitbrain compare raft multi-leader
-      splitbrain compare raft multi-leader --workload bank,checkout,timeline,dns
+      splitbrain compare raft crdt --workload bank,checkout,timeline,dns
       splitbrain compare quorum:n=5,r=3,w=3 quorum:n=5,r=1,w=1 raft --plan regions.yaml --seeds 10
       splitbrain compare old/compose.yaml:label=before new/compose.yaml:label=after --nemesis kill
       splitbrain compare --all --seed 7

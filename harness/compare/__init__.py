@@ -1,12 +1,14 @@
 """`splitbrain compare`, which measures several targets under the same load and faults, and advises a choice.
 
-1. `contenders` and `plans` prepare the plans, and add partitions to those that say nothing about faults.
-2. `runs` executes each plan, and then the experiments that it left out. Read this module first.
-3. `measure` computes a run's figures. `rules` says what consistent means, and `evidence` whether the run tested it.
-4. `pooling` computes each figure from all runs, and labels the target.
-5. `advice` recommends targets, and `cells` and `tables` format the figures.
+There is one method, for one workload or several. Each target runs the load once without faults, and then once for each
+side of its cluster, which is cut off. A target is recommended only if it kept the workload's rule in all those runs,
+and one of them cut off its primary.
 
-With several workloads, the default plan has two cities, and there are no extra runs.
+1. `method` conducts the experiment. Read this module first.
+2. `contenders` and `plans` prepare the plan of each run.
+3. `runs` computes a run's figures, with `measure` for the data and `evidence` for the service.
+4. `findings` labels a target from all its runs, by the `rules`. `advice` chooses among the targets.
+5. `view` makes the one outline of all views, and `exports` the CSV and the frame of operations.
 
 Results travel in the form of `compare --json`. Read them through `rules.Figure` and `rules.Finding`, which keep what
 was not measured apart from zero, and what was not tested apart from what held.

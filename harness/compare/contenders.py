@@ -1,6 +1,5 @@
 """The contenders of a comparison, their labels, and the conditions under which they run."""
 
-import math
 import unicodedata
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -9,20 +8,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any
 
-from splitbrain.harness.basics import yaml_files
+from splitbrain.harness.basics import plugins, yaml_files
 from splitbrain.harness.basics.errors import PlanError, UsageError
 from splitbrain.harness.basics.options import Record, json_text
 from splitbrain.harness.basics.yaml_files import Document, Location
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.contracts.system import NodeService
-from splitbrain.harness.history.faults import FaultSpan, Status
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.plans import capacity, syntax, targets
 from splitbrain.harness.plans.experiment import Experiment
 from splitbrain.harness.plans.factories import first_workload, make, offer_of
-from splitbrain.harness.plans.loads import FREE_CLIENTS_MAX, default_patience_s, fixed_rate
+from splitbrain.harness.plans.loads import default_patience_s
 from splitbrain.harness.plans.nemeses import ALL, PACKAGES
-from splitbrain.harness.plans.plan import TARGET, Plan, PluginSpec
-from splitbrain.harness.plans.regions import Region, Regions
+from splitbrain.harness.plans.plan import TARGET, Plan, PluginSpec, make_target
 from splitbrain.harness.search.plans import RECOVERY_S
 from splitbrain.harness.secrets import literals
 from splitbrain.harness.secrets.confidential import Confidential
@@ -102,6 +100,12 @@ def listed_in(plan_file: Path | None) -> Listed:
     if seeds is not None and (isinstance(seeds, bool) or not isinstance(seeds, int) or not 1 <= seeds <= SEEDS_MAX):
         raise document.error(f"seeds: expected a number from 1 to {SEEDS_MAX}, read {seeds!r:.80}", ("seeds",))
     return Listed([Contender.of(entry, document, ("contenders", place)) for place, entry in enumerate(entries)], seeds)
+
+
+def portable_targets() -> list[str]:
+    """Returns the names of the installed targets that run on every cluster, including the simulator."""
+    made: dict[str, Target] = {name: make_target(PluginSpec(name=name)) for name in plugins.names("targets")}
+    return [name for name, target in made.items() if isinstance(target.service, NodeService)]
 
 
 def named(words: Sequence[str], listed: Listed) -> list[Contender]:
@@ -198,48 +202,6 @@ def _with_workload(plan: Plan, name: str) -> Plan:
     return plan.model_copy(update={"workload": PluginSpec(name=name, options=plan.workload.options)})
 
 
-def with_spare_clients(experiments: Sequence[Experiment]) -> list[Plan]:
-    """Returns the plans with so many clients that requests which hang never keep another from being sent.
-
-    Only the clients of simulated Python stores cost nothing while they wait; real servers limit their connections.
-    Beside a real server, a Python store gets no more clients than that server.
-    """
-    plans = [experiment.plan for experiment in experiments]
-    if servers := [each.plan for each in experiments if each.cluster_class.is_supervised]:
-        limit = max(plan.concurrency for plan in servers)
-        return [_with_at_most(limit, experiment) for experiment in experiments]
-    return [_with_spare_clients(experiment) for experiment in experiments] if plans[0].cluster.name == "sim" else plans
-
-
-def _with_at_most(clients: int, experiment: Experiment) -> Plan:
-    plan, nodes = experiment.plan, len(experiment.system.serving)
-    return plan.model_copy(update={"concurrency": min(plan.concurrency, math.ceil(clients / nodes) * nodes)})
-
-
-def _with_spare_clients(experiment: Experiment) -> Plan:
-    plan, nodes = experiment.plan, len(experiment.system.serving)
-    waiting = (fixed_rate(plan, experiment.workload) or 0) * plan.timeout
-    per_node = min(math.ceil(waiting / nodes) + 1, FREE_CLIENTS_MAX // nodes)
-    return plan.model_copy(update={"concurrency": max(plan.concurrency, per_node * nodes)})
-
-
-def region_for_each_node(experiment: Experiment) -> Regions:
-    """Puts the clients of simulated programs behind the partitions. Without regions, they would reach every node."""
-    system = experiment.system
-    if not experiment.cluster_class.is_supervised or len(system.roles) > 1:
-        return {}
-    regions: Regions = {}
-    for number, node in enumerate(system.names, start=1):
-        fields = {"nodes": [node], "round_trip": dict.fromkeys(regions, "0ms")}
-        regions[f"side-{number}"] = Region.model_validate(fields)
-    return regions
-
-
-def has_own_regions(experiment: Experiment) -> bool:
-    """Returns whether the user has set regions. Those that only place the clients are not shown."""
-    return bool(experiment.plan.regions) and experiment.plan.regions != region_for_each_node(experiment)
-
-
 def latency_caveats(experiment: Experiment) -> Iterator[str]:
     """Yields what a reader must know about the latencies of a run."""
     plan = experiment.plan
@@ -252,13 +214,8 @@ def latency_caveats(experiment: Experiment) -> Iterator[str]:
         yield "A node with a capacity also takes a fixed time for each answer, and its requests wait for their turn."
     if experiment.cluster_class.is_supervised and plan.cluster.options.get("stall_reads") != 0:
         yield "The plan enables thread stalls, which exist to find bugs. They add to the latencies."
-    if has_own_regions(experiment) and plan.cluster.name != "ssh":
+    if plan.regions and plan.cluster.name != "ssh":
         yield "The round trips between regions are those of the plan, without the variation of a real network."
-
-
-def unconfirmed_faults(faults: Sequence[FaultSpan]) -> int:
-    """Returns the number of faults whose effect is unknown. Their requests count neither as calm nor as faulty."""
-    return sum(fault.status is Status.INDETERMINATE for fault in faults)
 
 
 def with_plain_statements(plan: Plan) -> Plan:
@@ -284,7 +241,7 @@ def judged_on_something(plan: Plan) -> Plan:
     return plan.model_copy(update={"expect": [NO_CLAIM]})
 
 
-# The time that a contender usually needs after a heal. It paces the cuts, and separates recovery from calm.
+# The time that a contender usually needs after a heal. It paces the cuts.
 
 _ROUND_TRIPS_PER_RECOVERY = 10
 """Election timeouts are commonly set to ten round trips."""

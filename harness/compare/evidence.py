@@ -1,31 +1,34 @@
-"""Reads from a run's history whether the run tested consistency, and what the clients of each side saw."""
+"""Reads from a run's history what the clients of each side saw, and what its faults put to the test."""
 
-from bisect import bisect_left
+import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from enum import StrEnum
 from functools import cached_property
 from itertools import islice
-from operator import attrgetter
 
 from splitbrain.harness.basics.units import quantile
-from splitbrain.harness.contracts.nemesis import ONE_PRIMARY, PRIMARIES
-from splitbrain.harness.contracts.system import Layout, System
-from splitbrain.harness.documents.comparison import Percentiles, RegionFigures, Served, Share
+from splitbrain.harness.contracts.nemesis import PRIMARIES
+from splitbrain.harness.contracts.system import Layout
+from splitbrain.harness.documents.comparison import (
+    Lane,
+    Percentiles,
+    Picture,
+    PictureSide,
+    RegionFigures,
+    Served,
+    Share,
+)
 from splitbrain.harness.history.answers import NO_NODE, client_answers
 from splitbrain.harness.history.events import markers
 from splitbrain.harness.history.faults import Effect, FaultSpan, Status, fault_spans, load_end_ns
 from splitbrain.harness.history.history import History
-from splitbrain.harness.history.operation import READ, WITH_STEPS, WRITE, Type
-from splitbrain.harness.impact.measuring import Facts
-from splitbrain.harness.impact.outage import outages
+from splitbrain.harness.history.operation import READ, WITH_STEPS, WRITE, DataEffect, Type
 from splitbrain.harness.plans.experiment import Experiment
-from splitbrain.harness.plans.loads import failover_wait_s
 from splitbrain.harness.verdicts import attempts, judge
-from splitbrain.harness.verdicts.attempts import TXN, Attempt, Reply, effect_of_kind, subject_in
-from splitbrain.harness.verdicts.failovers import PRIMARY, waits
-from splitbrain.harness.verdicts.partition_sides import regime_at, regimes
+from splitbrain.harness.verdicts.attempts import TXN, effect_of_kind, subject_in
+from splitbrain.harness.verdicts.failovers import PRIMARY, failovers
+from splitbrain.harness.verdicts.partition_sides import Side, regime_at, regimes
 from splitbrain.harness.verdicts.rule import Planned
 
 # What the clients of each region and side saw: latency without faults, and the share served during faults.
@@ -33,41 +36,33 @@ from splitbrain.harness.verdicts.rule import Planned
 ASKED_MIN = 10
 """The fewest requests that show a failure to serve. Fewer may all have met one election or one conflict."""
 
+SERVED, TURNED_AWAY = "served", "turned away"
+"""The lanes that every picture has."""
+
 
 class Requests:
     """The requests of a run's load. With fixed arrivals, each stands for the same amount of time.
 
-    A request is *calm* unless it was sent during a fault, or within `recovery_s` of a heal. Elections and
-    retransmissions would otherwise count as the latency of a healthy store.
+    A request is *calm* if it was sent before the first fault. In a control run, all are.
     """
 
-    def __init__(self, history: History, recovery_s: float) -> None:
+    def __init__(self, history: History) -> None:
         self._history = history
         self._answers = client_answers(history)
         self._faults = [fault for fault in fault_spans(history) if fault.status is not Status.SKIPPED]
         self._end_ns = load_end_ns(history)
-        self._between_faults = self._outside_faults(recovery_ns=0)
-        self._calm = self._outside_faults(recovery_ns=round(recovery_s * 1e9))
-
-    def _outside_faults(self, *, recovery_ns: int) -> list[int]:
-        disturbed: set[int] = set()
-        for fault in self._faults:
-            recovered_ns = None if fault.healed_at_ns is None else fault.healed_at_ns + recovery_ns
-            disturbed.update(self._answers.between(fault.injected_at_ns, recovered_ns))
-        return [row for row in self._answers.between(0, self._end_ns) if row not in disturbed]
+        self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=math.inf)
+        self._calm = self._answers.between(0, int(min(self._first_fault_ns, self._end_ns)))
 
     @cached_property
     def _calm_latencies_ns(self) -> dict[int, int]:
-        """The latency of each calm request that succeeded before the next fault."""
+        """The latency of each calm request that succeeded before the first fault."""
         answers = self._answers
-        starts_ns = sorted(fault.injected_at_ns for fault in self._faults)
-        latencies_ns = {}
-        for row in self._calm:
-            invoked_ns, completed_ns = answers.invoked_ns[row], answers.completed_ns[row]
-            met_fault = bisect_left(starts_ns, invoked_ns) < bisect_left(starts_ns, completed_ns)
-            if answers.outcome[row] == Type.OK and not met_fault:
-                latencies_ns[row] = completed_ns - invoked_ns
-        return latencies_ns
+        return {
+            row: answers.completed_ns[row] - answers.invoked_ns[row]
+            for row in self._calm
+            if answers.outcome[row] == Type.OK and answers.completed_ns[row] <= self._first_fault_ns
+        }
 
     def calm_latency(self) -> dict[str, float | None]:
         """Returns the percentiles of all operations that succeeded without a fault, whatever their kind."""
@@ -93,7 +88,7 @@ class Requests:
         """Returns the kinds of operation of which none was served, although enough were sent without a fault."""
         answers = self._answers
         counts = self._counted({row: bool(answers.served[row]) for row in answers.between(0, self._end_ns)})
-        calm = self._served_when_calm(self._between_faults)["by_f"]
+        calm = self._served_when_calm(self._calm)["by_f"]
         return [f for f, of_f in calm.items() if of_f["asked"] >= ASKED_MIN and not counts["by_f"][f]["served"]]
 
     def by_region(self, layout: Layout) -> dict[str, RegionFigures]:
@@ -175,7 +170,7 @@ class Requests:
 
     @cached_property
     def _calm_wait_ns(self) -> int:
-        return self._wait_ns(row for row in self._between_faults if self._answers.served[row])
+        return self._wait_ns(row for row in self._calm if self._answers.served[row])
 
     def _wait_ns(self, rows: Iterable[int]) -> int:
         """Returns the time within which nearly all the given requests were answered."""
@@ -226,57 +221,34 @@ def _percentiles(ranked_ns: Sequence[int]) -> Percentiles:
     return {"p50": round(quantile(ranked_ns, 0.5) / 1e6, 3), "p99": round(quantile(ranked_ns, 0.99) / 1e6, 3)}
 
 
-# Decides from a run's history whether the run tested consistency, and whether the target kept working.
-#
-# Almost any store is consistent while its leader stays with the majority. A run is a test only if it cut the leader
-# off, for long enough that another could take over, while both sides got requests for the same few keys. Unless the
-# target reports its primary, every replicated node must have been cut off in that way. A store that has not failed over
-# within its time to recover is taken to have no failover.
-
-CONTENDED_KEYS = 2
-"""The fewest keys on which a store can reorder the writes of different keys, as causal consistency forbids."""
-
-KEY_OPTIONS = ("keys", "products")
-"""The options with which workloads set their number of keys."""
-
-_invoked_ns = attrgetter("invoked_ns")
+# What a run's faults put to the test, and whether the target kept working.
 
 
-class Gap(StrEnum):
-    """The reason why a run was no test."""
-
-    LEADER = "the leader may never have been cut off while both sides got requests"
-    FOLLOWERS = "only the primary was cut off"
-    FAILOVER = "the partitions ended before another node took over the writes"
-    CONTENTION = f"the requests were spread over more than {CONTENDED_KEYS} keys"
+def cuts_of(history: History) -> list[FaultSpan]:
+    """Returns the partitions whose effect was confirmed."""
+    return [fault for fault in fault_spans(history) if fault.applied and fault.has(Effect.CUTS)]
 
 
-@dataclass(frozen=True, slots=True)
-class _Cut:
-    """A partition into two sides that got requests for the same data. `nodes` is the smaller side.
-
-    `served_outside` counts the writes that the other side served before the heal.
-    """
-
-    nodes: frozenset[str]
-    start_ns: int
-    end_ns: int
-    served_outside: int
+def cut_off_by(cut: FaultSpan, nodes: Sequence[str]) -> list[str]:
+    """Returns the nodes that a partition separated from the majority. Of equal halves, it returns the one aimed at."""
+    minority = [
+        node for node, side in regime_at(regimes([cut], nodes), cut.start_ns).sides.items() if side is Side.MINORITY
+    ]
+    aimed_at = cut.draw.get(PRIMARIES) or cut.draw.get("targets")
+    is_even = len(minority) == len(nodes) and isinstance(aimed_at, list)
+    return [node for node in minority if not is_even or node in (aimed_at or ())]
 
 
-def gap(experiment: Experiment, facts: Facts) -> Gap | None:
-    """Returns what keeps a run from being a test, or None if it is one."""
-    history, wait_s = facts.history, failover_wait_s(experiment.plan, experiment.target)
-    applied = [fault for fault in fault_spans(history) if fault.applied and fault.has(Effect.CUTS)]
-    cuts = [cut for fault in applied for cut in _cuts(fault, history)]
-    was_held = any(_was_held(fault, history) for fault in applied)
-    if not _hit_every_node(cuts, experiment.system):
-        return Gap.FOLLOWERS if was_held else Gap.LEADER
-    if not (was_held or _hit_every_node(_allowing_failover(cuts, facts, wait_s), experiment.system)):
-        return Gap.FAILOVER
-    if any(_key_count(experiment.workload, option) > CONTENDED_KEYS for option in KEY_OPTIONS):
-        return Gap.CONTENTION
-    return None
+def primaries_at(history: History, time_ns: int) -> list[str] | None:
+    """Returns the primaries that the target had reported by a time, or None if it never reported any."""
+    first_report = next(iter(markers(history, PRIMARY)), None)
+    if first_report is None:
+        return None
+    primaries: list[str] = list(first_report.value.get("primaries", ()))
+    for change in failovers(history) or ():
+        if change.time_ns <= time_ns:
+            primaries = [change.successor if node == change.former else node for node in primaries]
+    return primaries
 
 
 def unrestarted(experiment: Experiment, history: History) -> dict[str, list[str]]:
@@ -304,76 +276,58 @@ def outage(history: History, requests: Requests) -> str:
     return ""
 
 
-def replicated(system: System) -> list[list[str]]:
-    """Returns the nodes of each role that has several. If each node has its own role, they count as one."""
-    roles = list(system.roles.values())
-    return [nodes for nodes in roles if len(nodes) > 1] or [[nodes[0] for nodes in roles]]
+# The picture of one cut: who was served, who was turned away, and what went wrong.
+
+_PICTURE_WIDTH = 300
+"""A position is about a pixel, and has at most one mark."""
 
 
-def _key_count(workload: object, option: str) -> int:
-    count = getattr(workload, option, None)
-    return count if isinstance(count, int) else 0
+@dataclass(frozen=True, slots=True)
+class Harmed:
+    """The invocations that suffered one kind of harm. It can befall operations with the `effect`, or else any."""
+
+    events: Collection[int]
+    effect: DataEffect | None = None
+    is_exact: bool = True
 
 
-def _hit_every_node(cuts: Sequence[_Cut], system: System) -> bool:
-    cut_off = {node for cut in cuts for node in cut.nodes}
-    return all(map(cut_off.issuperset, replicated(system)))
+def picture(history: History, nodes: Sequence[str], harms: Mapping[str, Harmed]) -> Picture | None:
+    """Draws the first cut and the load around it, up to other faults. Returns None if no client was cut off."""
+    answers, cuts = client_answers(history), cuts_of(history)
+    if not cuts or not answers:
+        return None
+    cut, faults = cuts[0], [fault for fault in fault_spans(history) if fault.status is not Status.SKIPPED]
+    start_ns = max([answers.invoked_ns[0], *(fault.end_ns for fault in faults if fault.end_ns < cut.start_ns)])
+    end_ns = min([load_end_ns(history), *(fault.injected_at_ns for fault in faults if fault.start_ns > cut.end_ns)])
+    cut_off = cut_off_by(cut, nodes)
 
+    def position(time_ns: int) -> int:
+        return round(_PICTURE_WIDTH * (min(max(time_ns, start_ns), end_ns) - start_ns) / max(end_ns - start_ns, 1))
 
-def _cuts(fault: FaultSpan, history: History) -> Iterator[_Cut]:
-    """Yields a cut for the smaller side of a complete partition, or for both sides if they are equally large."""
-    drops = fault.resolved.get("drops", {})
-    sides = {frozenset(senders) for senders in drops.values()}
-    if len(sides) != 2 or sorted(node for side in sides for node in side) != sorted(drops):
-        return
-    end_ns = min(fault.end_ns, load_end_ns(history))
-    sent = list(attempts.of_rows(history, client_answers(history).between(fault.start_ns, end_ns)))
-    for side in sides:
-        inside = [request for request in sent if request.node in side]
-        outside = [request for request in sent if request.node in drops and request.node not in side]
-        if 2 * len(side) > len(drops) or not (_meet(inside, outside) and _meet(outside, inside)):
-            continue
-        served = (request for request in outside if request.reply is Reply.SERVED and request.completed_ns <= end_ns)
-        yield _Cut(side, fault.start_ns, end_ns, sum(is_write(request.kind) for request in served))
+    def lane(rows: Sequence[int], among: int, *, is_exact: bool = True) -> Lane:
+        marks = sorted({position(answers.invoked_ns[row]) for row in rows})
+        return {"count": len(rows), "among": among, "is_exact": is_exact, "marks": marks}
 
+    def side(members: list[str]) -> PictureSide:
+        codes = {code for code, node in enumerate(answers.nodes) if node in members}
+        sent = [row for row in answers.between(start_ns, end_ns) if answers.node[row] in codes]
+        lanes = {
+            SERVED: lane([row for row in sent if answers.served[row]], len(sent)),
+            TURNED_AWAY: lane([row for row in sent if not answers.served[row]], len(sent)),
+        }
+        for name, harm in harms.items():
+            rows = [row for row in sent if answers.index[row] in harm.events]
+            exposed = (row for row in sent if answers.outcome[row] == Type.OK)
+            among = {*rows, *(row for row in exposed if harm.effect in (None, answers.effect[row]))}
+            lanes[name] = lane(rows, len(among), is_exact=harm.is_exact)
+        return {"nodes": members, "is_cut_off": members is cut_off, "lanes": lanes}
 
-def _was_held(fault: FaultSpan, history: History) -> bool:
-    """Returns whether a fault hit the reported primary, and lasted until a failover or for the time to recover.
-
-    One of several primaries, as in a sharded store, does not speak for the others.
-    """
-    first_report = next(iter(markers(history, PRIMARY)), None)
-    has_one_primary = first_report is not None and len(first_report.value.get("primaries", ())) == 1
-    is_aimed = PRIMARIES in fault.draw.values() or ONE_PRIMARY in fault.draw.values()
-    return has_one_primary and is_aimed and any(wait.fault == fault.id for wait in waits(history))
-
-
-def _allowing_failover(cuts: Sequence[_Cut], facts: Facts, wait_s: float) -> list[_Cut]:
-    """Returns one cut of each side, if any lasted for the time to recover, or until the other side worked again."""
-    allowing: dict[frozenset[str], _Cut] = {}
-    for cut in (cut for cut in cuts if cut.nodes not in allowing):
-        is_long = cut.end_ns - cut.start_ns >= wait_s * 1e9
-        if is_long or (cut.served_outside >= ASKED_MIN and not _is_down_at_heal(cut, facts)):
-            allowing[cut.nodes] = cut
-    return list(allowing.values())
-
-
-def _is_down_at_heal(cut: _Cut, facts: Facts) -> bool:
-    """Applies a campaign's test for "until the heal" to the larger side. An outage that began late is only latency."""
-    first, stop = (bisect_left(facts.writes, time_ns, key=_invoked_ns) for time_ns in (cut.start_ns, cut.end_ns))
-    outside = [write for write in facts.writes[first:stop] if facts.history[write.row].node not in cut.nodes]
-    return any(
-        outage.is_unresolved_at(cut.end_ns) and 2 * outage.start_ns < cut.start_ns + cut.end_ns
-        for outage in outages(facts.history, outside, lost=())
-    )
-
-
-def _meet(writers: Sequence[Attempt], others: Sequence[Attempt]) -> bool:
-    """Returns whether one side got enough requests, and was asked to write something that the other side used."""
-    written = {key for request in writers if is_write(request.kind) for key in _keys(request)}
-    return len(writers) >= ASKED_MIN and any(written.intersection(_keys(request)) for request in others)
-
-
-def _keys(request: Attempt) -> Collection[str]:
-    """Requests without a key, such as transfers, all concern the same data."""
-    return request.keys or [""]
+    sides = [side(cut_off), side([node for node in nodes if node not in cut_off])]
+    if not sides[0]["lanes"][SERVED]["among"]:
+        return None
+    return {
+        "width": _PICTURE_WIDTH,
+        "cut": [position(cut.start_ns), position(cut.end_ns)],
+        "cut_s": round((min(cut.end_ns, end_ns) - cut.start_ns) / 1e9, 3),
+        "sides": [one for one in sides if one["lanes"][SERVED]["among"]],
+    }

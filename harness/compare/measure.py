@@ -3,26 +3,26 @@
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from itertools import compress
-from typing import Any, TypedDict
+from typing import Any
 
-from splitbrain.harness.basics.text import listed
+from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.compare.evidence import ASKED_MIN
-from splitbrain.harness.compare.rules import Certainty, Figure, Rule, as_fields, damage_by_experiment, number_at
+from splitbrain.harness.compare.rules import Certainty, Figure, Rule, as_fields, number_at
 from splitbrain.harness.contracts.checker import Result, checker_attributes
 from splitbrain.harness.contracts.workload import Workload, select_flow
 from splitbrain.harness.documents.comparison import (
     InvariantResult,
     ModelViolation,
     RefusalCounts,
-    SeedFigures,
+    RunFigures,
     StaleReads,
-    TargetFigures,
 )
-from splitbrain.harness.history.answers import client_answers
+from splitbrain.harness.history.answers import Answers, client_answers
 from splitbrain.harness.history.events import SPARE_PROCESS
 from splitbrain.harness.history.faults import Status, fault_spans, load_end_ns, phase_marks
 from splitbrain.harness.history.history import History
@@ -53,11 +53,6 @@ writes that were lost.
 
 _OF_LAG = ("staleness", "stale_reads")
 """The checkers of registers that cannot tell a lost write from a late one."""
-
-
-class _SideStatistics(TypedDict, total=False):
-    ops: int
-    share: float | None
 
 
 class Measure:
@@ -114,23 +109,6 @@ class Measure:
         reads, stale = counts["reads"], counts["stale"]
         return {"reads": reads, "stale": stale, "share": round(stale / reads, 6) if reads else None}
 
-    def side(self, side: str, **options: object) -> _SideStatistics:
-        """Returns availability statistics for the majority or minority side of partitions.
-
-        The statistics include the number of invoked operations and the fraction that were served. A request that waits
-        until the partition heals does not count as served.
-        """
-        if "availability" not in self._expectations:
-            return {}
-        result = self._check("availability", min=0.0, side=side, during="partition", in_flight=False, **options)
-        judged: _SideStatistics = result.stats["judged"]
-        return judged
-
-    def by_f(self, side: str) -> dict[str, float]:
-        """Returns the fraction of operations served on one `side` of a partition, for each operation type."""
-        shares = {f: self.side(side, of=f).get("share") for f in self._check("stats").stats["by_f"]}
-        return {f: share for f, share in shares.items() if share is not None}
-
     def latencies(self) -> dict[str, dict[str, float | None]]:
         """Returns the latency percentiles of successful operations.
 
@@ -142,11 +120,6 @@ class Measure:
     def converged(self) -> bool | None:
         """Returns whether all nodes agreed at the end, or None if that is unknown."""
         return {Verdict.PASS: True, Verdict.FAIL: False}.get(self.facts.agreement.verdict)
-
-    def number(self, measure: str) -> tuple[float | None, str]:
-        """Looks up a metric in the checkers' results. Returns (value, ""), or (None, reason) if it was not measured."""
-        figure = self.figure(measure)
-        return figure.value, figure.why if figure.value is None else ""
 
     def figure(self, measure: str) -> Figure:
         """Looks up a metric in the checkers' results."""
@@ -182,11 +155,19 @@ class Measure:
         violation = _violation(name, worst) if verdict is Verdict.FAIL and worst.anomalies else None
         return {"verdict": verdict.value, "why": violation["type"] if violation else worst.why}, violation
 
-    def figures(self) -> tuple[dict[str, float | None], ModelViolation | None]:
-        """Returns the counts that the workload's checkers report, such as "units oversold", and the first violation."""
+    def totals(self) -> dict[str, float]:
+        """Returns the number of which each of the `counts` is a part, if its checker names one."""
+        return {
+            words: total
+            for name in self._expectations
+            for words, statistic in checker_attributes(name).totals.items()
+            if (total := number_at(self._check(name).stats, statistic)) is not None
+        }
+
+    def harm(self) -> ModelViolation | None:
+        """Returns the first violation that a checker with counts has found."""
         results = {name: self._check(name) for name in self._expectations if checker_attributes(name).figures}
-        violations = (_violation(name, result) for name, result in results.items() if result.anomalies)
-        return {words: figure.value for words, figure in self.counts().items()}, next(violations, None)
+        return next((_violation(name, result) for name, result in results.items() if result.anomalies), None)
 
     def _check(self, name: str, **options: object) -> Result:
         if name in _OF_LAG:
@@ -216,6 +197,17 @@ class Measure:
         load = range(len(_before_final_reads(history)))
         rows = (row for row in range(len(history)) if row in load or history[row].key not in lossy)
         return Checks(history.select(rows), checks.workload, checks.budget)
+
+
+def stale_events(checks: Checks) -> set[int] | None:
+    """Returns the invocations of the stale reads, or None if the workload cannot tell them apart."""
+    name = "stale_reads" if "staleness" in checks.names else "catches_up"
+    if name == "catches_up" and not (name in checks.names and checks.result(name).stats.get("load")):
+        return None
+    with suppress(HistoryError):
+        checker, history = checks.prepared(name)
+        return checker._stale_events(history)
+    return None
 
 
 def has_stale_read(result: Result) -> bool:
@@ -252,7 +244,7 @@ _DURATIONS = ("recovery_s", "convergence_s", "staleness_ms")
 """They leave out the stalls of the harness, in which the system may have gone on recovering."""
 
 
-def bounded_fields(measure: Measure, history: History, impact: Impact, *, is_outage: bool) -> SeedFigures:
+def bounded_fields(measure: Measure, history: History, impact: Impact, *, is_outage: bool) -> RunFigures:
     """Returns the standard measures and the workload's own counts, with `unmeasured` and `lower_bounds`."""
     figures = {name: measure.figure(name) for name in MEASURES}
     counts = measure.counts()
@@ -358,9 +350,7 @@ def count_refusals(workload: Workload, history: History) -> Refusals:
     events = zip(history.column("index"), history.column("process"), strict=True)
     unsent = {index for index, process in events if process >= SPARE_PROCESS}
     found: Refusals = {}
-    for name, noun in (workload.asks_for).items():
-        flow, _, f = name.rpartition("/")
-        answers = client_answers(select_flow(history, flow or None)).of(f)
+    for noun, answers in _requests_by_noun(workload, history):
         load = answers.between(0, load_end_ns(history))
         lacking = [row for row in load if not answers.served[row]]
         refused = sum(answers.outcome[row] == Type.FAIL and answers.index[row] not in unsent for row in lacking)
@@ -368,26 +358,15 @@ def count_refusals(workload: Workload, history: History) -> Refusals:
     return found
 
 
-def tradeoff_sentence(target: str, column: TargetFigures) -> str:
-    """Summarizes in one sentence how many requests a target refused and what damage it did, such as lost writes.
-
-    The worst damage is listed first. The summary is empty if there were no refusals and no damage.
-    """
-    refused = [f"{turned_away(counts)} {noun}" for noun, counts in column["refusals"].items()]
-    conditions = column.get("conditions", {})
-    spared = [f"no {words}" for words in column["figures"] if Figure.of(column, "figures", words) == Figure(0)]
-    parts = [*damage_by_experiment(column), *([(conditions.get("figures", ""), spared)] if spared else [])]
-    damage = "; ".join(f"{listed(harm, 'and')} {how}".rstrip() for how, harm in parts)
-    if not refused:
-        return f"{target}: {damage}" if damage else ""
-    service = f"{target} refused or left unanswered {listed(refused, 'and')} {conditions.get('refusals', '')}".rstrip()
-    return f"{service}: {damage}" if damage else service
-
-
-def turned_away(counts: RefusalCounts) -> str:
-    """Formats the number of refused or unanswered requests, such as `12 of 1,020`."""
-    number = counts["refused"] + counts["unanswered"]
-    return f"{f'{number:,}' if number else 'none'} of {counts['asked']:,}"
+def _requests_by_noun(workload: Workload, history: History) -> Iterator[tuple[str, Answers]]:
+    if workload.asks_for:
+        for name, noun in workload.asks_for.items():
+            flow, _, f = name.rpartition("/")
+            yield noun, client_answers(select_flow(history, flow or None)).of(f)
+        return
+    answers = client_answers(history)
+    for noun, is_read in (("writes", False), ("reads", True)):
+        yield noun, answers.keeping(bytes((effect is READ) == is_read for effect in answers.effect))
 
 
 # Decides whether a store stored anything. One that acknowledges writes and drops them keeps most invariants.

@@ -1,8 +1,7 @@
 # mypy: disallow-any-explicit
 """The terms of a comparison: its figures and findings, and what "consistent" and "available" mean."""
 
-import re
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -11,7 +10,7 @@ from splitbrain.harness.basics.text import listed
 from splitbrain.harness.compare.evidence import ASKED_MIN, is_write
 from splitbrain.harness.contracts.checker import Expectation, checker_attributes
 from splitbrain.harness.contracts.workload import LOST_WRITES, Workload
-from splitbrain.harness.documents.comparison import FindingDocument, Harm, RunFigures, SeedFigures, Share, TargetFigures
+from splitbrain.harness.documents.comparison import FindingDocument, RunFigures, Share
 from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.verdicts.models import LADDER
 
@@ -98,9 +97,6 @@ def needs_loss_workload(workload: Workload) -> bool:
 
 # A number of a comparison that knows whether it was measured, is a lower bound, or was not measured.
 
-NOISE = 1.1
-"""The factor by which figures must differ beyond their ranges. A single run has no range, but varies about as much."""
-
 
 class Certainty(StrEnum):
     MEASURED = "measured"
@@ -132,16 +128,6 @@ class Figure:
             return cls(None, why or str(column.get("problem") or "the runs had no such request"))
         return cls(value, why)
 
-    @classmethod
-    def pooled(cls, of_runs: Sequence[Figure], combine: Callable[[list[float]], float]) -> Figure:
-        """Returns a total or a maximum. It is a lower bound unless every run measured its part."""
-        values = [figure.value for figure in of_runs if figure.value is not None]
-        if not values:
-            return of_runs[0]
-        bounds = [figure.why for figure in of_runs if figure.certainty is Certainty.LOWER_BOUND]
-        missing = [f"a run did not measure it: {figure.why}" for figure in of_runs if figure.value is None]
-        return cls(combine(values), next(iter(bounds + missing), ""))
-
     def at_least(self, why: str) -> Figure:
         """Returns a measured figure as a lower bound, if there is a reason. Any other figure keeps its own reason."""
         return Figure(self.value, self.why or why)
@@ -154,25 +140,18 @@ class Figure:
         return formatted(self.value) if self.value else zero
 
 
-def as_fields(measures: Mapping[str, Figure], counts: Mapping[str, Figure]) -> SeedFigures:
+def as_fields(measures: Mapping[str, Figure], counts: Mapping[str, Figure]) -> RunFigures:
     """Returns the JSON fields from which `Figure.of` reads the standard measures and a workload's own counts."""
-    own = SeedFigures(
-        failovers=measures["failovers"].value,
-        outage_s=measures["outage_s"].value,
-        recovery_s=measures["recovery_s"].value,
-        convergence_s=measures["convergence_s"].value,
-    )
-    return {**own, **as_harm(measures, counts)}
-
-
-def as_harm(measures: Mapping[str, Figure], counts: Mapping[str, Figure]) -> Harm:
-    """Returns the fields about staleness and losses, and the reasons for all the given figures."""
     named = {**measures, **{f"figures.{words}": figure for words, figure in counts.items()}}
 
     def reasons(certainty: Certainty) -> dict[str, str]:
         return {name: figure.why for name, figure in named.items() if figure.certainty is certainty}
 
     return {
+        "failovers": measures["failovers"].value,
+        "outage_s": measures["outage_s"].value,
+        "recovery_s": measures["recovery_s"].value,
+        "convergence_s": measures["convergence_s"].value,
         "staleness_ms": measures["staleness_ms"].value,
         "lost_writes": measures["lost_writes"].value,
         "acknowledged_writes": measures["acknowledged_writes"].value,
@@ -199,12 +178,6 @@ def object_at(figures: Json, *path: str) -> JsonObject:
     return value if isinstance(value, Mapping) else {}
 
 
-def extremes_at(figures: TargetFigures, *path: str) -> tuple[float, float] | None:
-    """Returns the lowest and the highest value that a figure had in single runs."""
-    lowest, highest = (number_at(figures, "spread", *path, end) for end in ("min", "max"))
-    return None if lowest is None or highest is None else (lowest, highest)
-
-
 # What the runs of a comparison showed about one property of a target, and the labels that follow from that.
 
 
@@ -213,14 +186,6 @@ class Status(StrEnum):
     TESTED = "tested"
     """Not refuted by an experiment that could have refuted it."""
     UNTESTED = "untested"
-
-
-class Stance(StrEnum):
-    CP = "CP"
-    AP = "AP"
-    NEITHER = "neither"
-    OUTAGE = "outage"
-    NOT_TESTED = "not tested"
 
 
 @dataclass(frozen=True, slots=True)
@@ -259,6 +224,9 @@ Kinds = Mapping[str, Share]
 AVAILABLE_MIN = 0.9
 """The share of each kind of operation that an available target serves on each side of a partition."""
 
+SINGLE_SERVER = "it is a single server"
+"""The reason why nothing that concerns partitions was tested."""
+
 SIDES_IN_WORDS = {"minority": "while cut off", "majority": "on the majority side"}
 
 
@@ -289,20 +257,6 @@ def total_of_sides(of_runs: Sequence[Mapping[str, Kinds]]) -> dict[str, dict[str
     }
 
 
-def reads_and_writes(kinds: Kinds) -> Kinds:
-    """Reduces the kinds of one side to `reads` and `writes`."""
-    return {name: sum_of_shares(list(group.values())) for name, group in grouped_kinds(kinds).items()}
-
-
-def grouped_kinds(kinds: Kinds) -> dict[str, Kinds]:
-    """Divides the kinds of one side into `reads` and `writes`."""
-    groups = {
-        "reads": {kind: counts for kind, counts in kinds.items() if not is_write(kind)},
-        "writes": {kind: counts for kind, counts in kinds.items() if is_write(kind)},
-    }
-    return {name: group for name, group in groups.items() if group}
-
-
 def sum_of_shares(parts: Sequence[Share]) -> Share:
     asked = sum(counts["asked"] for counts in parts)
     served = sum(counts["served"] for counts in parts)
@@ -328,91 +282,62 @@ def _refusals(kinds: Kinds, lacking: Kinds, nouns: Mapping[str, str]) -> str:
     return f"it served {only}{listed(served, 'and')}, and {refused}"
 
 
-# Phrases that the summary and the advice of a comparison share.
+# The counts of one run, each with its total. Every view of a comparison reads them from here.
 
-SINGLE_SERVER = "it is a single server"
-"""The reason why nothing that concerns partitions was tested."""
-
-_FIRST_PLURAL = re.compile(r"(?<=[a-z])s\b")
+STALE_READS, LOST = "stale reads", "acknowledged writes lost"
 
 
-def damage_by_experiment(column: TargetFigures) -> Iterator[tuple[str, list[str]]]:
-    """Yields the conditions and the damage of each experiment. A single run has no `damage`."""
-    parts: list[tuple[str, Harm]] = [(part["conditions"], part) for part in column.get("damage", ())]
-    for how, part in parts if "damage" in column else [("", column)]:
-        if harm := damage_found(part):
-            yield how, harm
+@dataclass(frozen=True, slots=True)
+class Count:
+    """`figure` is a part of `total`. Without a total, it is set against the `requests` of the load."""
+
+    figure: Figure
+    total: float | None
+    requests: int | None = None
+
+    @property
+    def text(self) -> str:
+        if self.figure.value is None or self.total is None:
+            has_requests = self.figure.value is not None and self.requests is not None
+            return self.figure.text() + (f" in {self.requests:,} requests" if has_requests else "")
+        return f"{self.figure.text()} {'among' if self.figure.why and not self.figure.value else 'of'} {self.total:,}"
+
+    def named(self, words: str) -> str:
+        """Formats the count with its label, as in `12 of 340 orders turned away`."""
+        return f"{self.figure.text()} {words}" if self.total is None else f"{self.text} {words}"
 
 
-def damage_found(column: Harm) -> list[str]:
-    """Lists the damage that was found, the worst first. Losses that the workload names are not counted twice."""
-    counts = {words: Figure.of(column, "figures", words) for words in sorted(column["figures"], key=is_staleness)}
-    harm = [counted(words, figure) for words, figure in counts.items() if figure.value]
-    named_losses = sum(figure.value or 0 for words, figure in counts.items() if is_loss(words, figure))
-    if (column.get("lost_writes") or 0) > named_losses:
-        harm.insert(0, f"{losses_in_words(column)} acknowledged writes lost")
-    late_ms = Figure.of(column, "staleness_ms")
-    if late_ms.value:
-        extent = "up to" if late_ms.certainty is Certainty.MEASURED else "at least"
-        harm.append(f"reads {extent} {duration_in_words(late_ms.value / 1000)} late")
-    return harm
+def turned_away(run: RunFigures) -> dict[str, Count]:
+    """Counts the requests that were refused or left unanswered."""
+    return {
+        f"{noun} turned away": Count(Figure(of["refused"] + of["unanswered"]), of["asked"])
+        for noun, of in run.get("refusals", {}).items()
+    }
 
 
-def losses_in_words(column: Harm) -> str:
-    """Formats the lost writes, as in `12 of 340`."""
-    lost = Figure.of(column, "lost_writes")
-    return f"{lost.text()} {among}" if (among := loss_denominator(column)) else lost.text()
+def damage(run: RunFigures) -> dict[str, Count]:
+    """Counts the damage, the worst first. Losses that the workload names are not counted twice."""
+    totals, requests = run.get("totals", {}), run.get("requests")
+    own = (words for words in run["figures"] if words != STALE_READS)
+    counts = {words: Count(Figure.of(run, "figures", words), totals.get(words), requests) for words in own}
+    named_losses = [count.figure.value or 0 for words, count in counts.items() if "lost" in words.split()]
+    if not named_losses or (run["lost_writes"] or 0) > sum(named_losses):
+        counts = {LOST: Count(Figure.of(run, "lost_writes"), run["acknowledged_writes"]), **counts}
+    if stale := run.get("stale_reads"):
+        counts[STALE_READS] = Count(Figure(stale["stale"]), stale["reads"])
+    return counts
 
 
-def loss_denominator(column: Harm) -> str:
-    lost, acknowledged = Figure.of(column, "lost_writes"), column.get("acknowledged_writes")
-    if lost.value is None or acknowledged is None:
-        return ""
-    return f"{'among' if lost.why and not lost.value else 'of'} {acknowledged:,}"
-
-
-def is_loss(words: str, count: Figure) -> bool:
-    """Returns whether one of a workload's own counts reports that something was lost."""
-    return "lost" in words.split() and bool(count.value)
-
-
-def is_staleness(words: str) -> bool:
-    """Returns whether one of a workload's own counts reports the mildest damage, a stale read."""
-    return "stale" in words.split()
-
-
-def three_digits(number: float) -> str:
-    """Formats a number with three significant digits, and without an exponent."""
-    return f"{number:,.{2 if number < 9.995 else 1 if number < 99.95 else 0}f}"
-
-
-def duration_in_words(seconds: float) -> str:
-    """Formats a time. Only 0 is rounded to 0."""
-    return (
-        f"{three_digits(max(seconds * 1e3, 0.01) if seconds else 0)} ms"
-        if seconds < 0.9995
-        else f"{three_digits(seconds)} s"
-    )
-
-
-def counted(words: str, figure: Figure) -> str:
-    """Formats a number and a label, as in `12 units oversold`.
-
-    For the number 1, the label's plural noun becomes singular.
-    """
-    return f"{figure.text()} {words if figure.value != 1 else _FIRST_PLURAL.sub('', words, count=1)}"
+def in_words(counts: Mapping[str, Count]) -> list[str]:
+    """Formats the counts that are not zero."""
+    return [count.named(words) for words, count in counts.items() if count.figure.value]
 
 
 def under_faults(families: Set[str]) -> str:
     """Names families of faults, as in `under kill faults and partitions`."""
     ordered = sorted(families, key=lambda name: (name == "partition", name))
     named = ["partitions" if family == "partition" else f"{family} faults" for family in ordered]
-    return f"under {listed(named, 'and')}"
-
-
-def as_target(run: RunFigures) -> TargetFigures:
-    """Returns a copy of a run's figures, to which those of all runs may be added."""
-    return {**TargetFigures(), **run}
+    return f"under {listed(named, 'and')}" if named else "without faults"
 
 
 def why_no_model(column: RunFigures) -> str:

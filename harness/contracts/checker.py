@@ -169,6 +169,9 @@ class Checker:
     figures: ClassVar[Mapping[str, str]] = NO_ENTRIES
     """Maps the label of a count in `compare`, such as "units oversold", to a statistic of the checker's result."""
 
+    totals: ClassVar[Mapping[str, str]] = NO_ENTRIES
+    """Maps the label of one of the `figures` to the statistic of which it is a part, such as the units sold."""
+
     measures: ClassVar[Mapping[str, Sequence[str]]] = NO_ENTRIES
     """Maps a standard measure of `compare`, such as `lost_writes`, to statistics of the checker's result."""
 
@@ -206,6 +209,10 @@ class Checker:
     def _excusing_lag(self) -> Checker:
         """Returns a checker that does not blame a single node for a missing write, because nobody waited for it."""
         return self
+
+    def _stale_events(self, history: History) -> set[int] | None:
+        """Returns the index of each stale read's invocation, if the checker counts stale reads."""
+        return None
 
 
 def checker_attributes(name: str) -> Checker:

@@ -14,10 +14,11 @@ from typing import Any
 from markupsafe import Markup
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.reports.compare import side_by_side
+from splitbrain.reports import figures, lanes
+from splitbrain.reports.backdrop import Backdrop
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.html import expectation, tiles
-from splitbrain.reports.series import series
+from splitbrain.reports.series import Series, series
 from splitbrain.reports.serve import links
 from splitbrain.reports.serve.store import Missing, RunName, Store, entries
 from splitbrain.reports.serve.stored_runs import load_run
@@ -25,7 +26,10 @@ from splitbrain.reports.serve.stored_runs import load_run
 RUNS_MAX = 4
 PAGES_MAX = 200
 
-_OPENING = re.compile(rb'<p class="kicker">([^\n]{0,1000}?)</p>\s*<h1 id="headline">([^\n]{0,4000}?)</h1>')
+_OPENING = re.compile(
+    rb'<p class="kicker">([^\n]{0,1000}?)</p>\s*<h1 id="headline">([^\n]{0,4000}?)</h1>'
+    rb'(?:\s*<p class="lead">([^\n]{0,1000}?)</p>)?'
+)
 _OPENING_BYTES_MAX = 256 << 10
 """The headline of a page follows its style sheet, which has less than a quarter of this."""
 
@@ -53,6 +57,40 @@ def context(store: Store, names: Sequence[RunName]) -> dict[str, Any]:  # type: 
     }
 
 
+def side_by_side(
+    runs: Sequence[RunData], reports: Sequence[str | None]
+) -> tuple[Backdrop | None, list[tuple[RunData, list[figures.Figure]]]]:
+    """Returns a shared `Backdrop` and the charts of each run, drawn on common scales.
+
+    `reports` has the address of each run's report. The backdrop is None if `runs` is empty.
+    """
+    counted = [series(run.history, run.faults) for run in runs]
+    width_ns = max((one.width_ns for one in counted), default=1)
+    counted = [
+        one if one.width_ns == width_ns else series(run.history, run.faults, width_ns=width_ns)
+        for run, one in zip(runs, counted, strict=True)
+    ]
+    if not counted:
+        return None, []
+    faults = [fault for run in runs for fault in run.faults]
+    back = Backdrop.of(counted[0], faults, max(one.span_ns for one in counted))
+    return back, [(run, _panel(run, reports[position], position, counted, back)) for position, run in enumerate(runs)]
+
+
+def _panel(
+    run: RunData, report: str | None, position: int, every: Sequence[Series], shared: Backdrop
+) -> list[figures.Figure]:
+    one = every[position]
+    back = Backdrop(shared.time, run.faults, shared.families, one.phases.get("heal"))
+    high = max(figures.peak_rate(other) for other in every)
+    drawn = [
+        figures.throughput(one, back, f"throughput-{position}", height=110, high=high),
+        figures.latency(one, back, f"latency-{position}", height=100, bounds=figures.latency_bounds(every)),
+        lanes.service(one, back, f"service-{position}"),
+    ]
+    return [lanes.fault_lanes(back, f"lanes-{position}", report), *drawn] if shared.families else drawn
+
+
 def _claim(run: RunData, id: str) -> ClaimRecord | None:
     return next((claim for claim in run.claims if claim.id == id), None)
 
@@ -71,8 +109,8 @@ def opening(store: Store, name: str) -> tuple[str, str]:
     """Returns what a saved comparison has compared, and its conclusion. Both are empty if the page lacks them."""
     with suppress(Missing), store.file(name) as descriptor:
         if found := _OPENING.search(os.read(descriptor, _OPENING_BYTES_MAX)):
-            caption, headline = (Markup(part.decode(errors="replace")).striptags() for part in found.groups())
-            return caption, headline
+            kicker, headline, lead = (Markup(part.decode(errors="replace")).striptags() for part in found.groups(b""))
+            return lead or kicker, headline
     return "", ""
 
 

@@ -18,7 +18,7 @@ from tests.checkers.lines import history
 from tests.reports.chromium import Chromium
 from tests.reports.synthetic import failing, passing, schedule
 from tests.reports.test_check_page import document
-from tests.reports.test_compare import many, rows
+from tests.reports.test_compare import compared
 from tests.reports.test_cycles import WRITE_SKEW
 from tests.reports.test_html import HOSTILE, hostile_run
 from tests.reports.test_lamport import MS, begin_ns, heard, said
@@ -41,8 +41,8 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     judged = history(WRITE_SKEW)
     made["check"].write_text(check.page("mine.edn", document(judged), judged), encoding="utf-8")
     made["selftest"].write_text(selftest.page(selftested()), encoding="utf-8")
-    made["compare"].write_text(comparison(rows()), encoding="utf-8")
-    made["many"].write_text(comparison(many()), encoding="utf-8")
+    made["compare"].write_text(comparison(compared(2)), encoding="utf-8")
+    made["many"].write_text(comparison(compared(6)), encoding="utf-8")
     return made
 
 
@@ -302,9 +302,7 @@ def test_what_is_unfolded_is_printed(browser: Chromium, pages: dict[str, Path]) 
     assert browser.evaluate("document.querySelector('#figure-throughput details table').checkVisibility()")
 
 
-@pytest.mark.parametrize(
-    ("name", "cells"), [("failing", ".lanes .op"), ("compare", ".matrix td"), ("check", ".lanes .op")]
-)
+@pytest.mark.parametrize(("name", "cells"), [("failing", ".lanes .op"), ("compare", ".store"), ("check", ".lanes .op")])
 def test_on_a_phone_every_operation_and_every_store_is_in_view(
     browser: Chromium, pages: dict[str, Path], name: str, cells: str
 ) -> None:

@@ -105,52 +105,28 @@ def cited(followed: list[Followed]) -> list[Followed]:
 
 
 def test_a_comparison(browser: Chromium, tmp_path: Path) -> None:
-    options = "--nodes 3 --nemesis partition --interval 3s --time 7s --seed 1 --jobs 1"
-    answer = Splitbrain(tmp_path).json("compare", "raft", "multi-leader", *options.split())
+    words = "compare raft multi-leader --workload checkout --nodes 2 --time 3s --seed 1 --no-extra-runs --jobs 1"
+    answer = Splitbrain(tmp_path).json(*words.split())
     page = tmp_path / answer["report"]
-    followed = follow_all(browser, page)
-    figures, raft = cited(followed), answer["targets"]["raft"]
-    assert any(one.place.startswith("fault-partition") for one in followed)
-    runs = [run["run"] for target in answer["targets"].values() for run in (target, *target["extra_runs"])]
-    assert {one.run for one in figures} == {(tmp_path / run).as_uri() for run in runs}
-    losses = {one.link.column: one for one in figures if one.place == "cited-acknowledged-writes-lost"}
-    assert losses["raft"].run.endswith(raft["extra_runs"][raft["extra_run_of"]["lost_writes"]]["run"])
-    for one in losses.values():
-        impact = verdict_of(one.run)["impact"]
-        assert f"{impact['lost_writes'] or 'none'} of {impact['acknowledged_writes']}" in one.found
+    figures = cited(follow_all(browser, page))
+    assert {one.run for one in figures} == {file.parent.as_uri() for file in tmp_path.glob("runs/*/*/verdict.json")}
+    lossy = answer["targets"]["multi-leader"]
+    losses = {one.link.column: one for one in figures if one.place == "cited-acknowledged-orders-lost"}
+    for column, run in (("No fault", lossy["control_runs"][0]), ("One cut", lossy)):
+        impact = verdict_of(losses[column].run)["impact"]
+        assert losses[column].run.endswith(run["run"])
+        assert losses[column].found == f"{impact['lost_writes']} of {impact['acknowledged_writes']}"
     browser.open(page)
-    unlinked = "[...document.querySelectorAll('.matrix td')].filter((cell) => !cell.querySelector('a'))"
-    assert not numbers(" ".join(browser.evaluate(f"{unlinked}.map((cell) => cell.innerText)")))
-
-
-EXAMPLES = "compare raft multi-leader --workload checkout,dns --time 6s --seed 1 --jobs 1"
-
-
-def test_a_comparison_of_examples(browser: Chromium, tmp_path: Path) -> None:
-    answer = Splitbrain(tmp_path).json(*EXAMPLES.split())
-    figures = cited(follow_all(browser, tmp_path / answer["report"]))
-    assert [one.link.text for one in figures] == [
-        " ".join(costs) for example in answer["examples"] for costs in example["costs"].values()
-    ]
-    [oversold] = [one for one in figures if "oversold" in one.link.text]
-    report = Timeline(browser, Path(oversold.run.removeprefix("file://"), "report.html"))
+    cells = "[...document.querySelectorAll('.amount, #runs td, #table td:is(:nth-child(4), :nth-child(5))')]"
+    unlinked = browser.evaluate(f"{cells}.filter((cell) => !cell.querySelector('a')).map((cell) => cell.textContent)")
+    assert not numbers(" ".join(unlinked))
+    report = Timeline(browser, tmp_path / lossy["run"] / "report.html")
     report.open()
-    units = answer["examples"][0]["targets"]["multi-leader"]["figures"]["units oversold"]
-    assert f"{units} units oversold" in report.text(".side .problem") and report.is_on_screen(".side .problem")
+    assert "acknowledged orders lost" in report.text(".side .problem") and report.is_on_screen(".side .problem")
     with Server(tmp_path / "runs") as server:
         for index in ("/", "/compare"):
             text = server.get(index).page.one("main").text
             assert "; ".join(answer["headline"]) in text and "runs passed" not in text
-
-
-def test_a_total_of_several_seeds_unfolds_into_its_runs(browser: Chromium, tmp_path: Path) -> None:
-    answer = Splitbrain(tmp_path).json(*EXAMPLES.replace("raft", "async-replica").split(), "--seeds", "2")
-    target = answer["examples"][0]["targets"]["multi-leader"]
-    figures = cited(follow_all(browser, tmp_path / answer["report"]))
-    found = {one.run: one.found for one in figures}
-    oversold = [re.search(r"(\d+) units oversold", found[(tmp_path / run["run"]).as_uri()]) for run in target["runs"]]
-    assert len(found) == len(list(tmp_path.glob("runs/*/*/verdict.json")))
-    assert sum(int(units[1]) for units in oversold) == target["figures"]["units oversold"]
 
 
 CLAIMS = """

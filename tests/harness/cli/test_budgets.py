@@ -1,7 +1,6 @@
 """The options that the commands with many runs share."""
 
 import json
-from collections.abc import Iterable, Iterator
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -10,8 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch import pool
-from splitbrain.harness.batch.budget import Budget
+from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.cli import bugs, declarations, explain, findings, shrink, verify
 from splitbrain.harness.selftest import published
 from splitbrain.harness.selftest.published import Reproduction
@@ -54,22 +52,18 @@ def test_a_selftest_that_has_spent_its_cpu_budget_is_inconclusive(splitbrain: Sp
 @pytest.mark.parametrize("budget", ["--budget", "--cpu-budget"])
 def test_a_comparison_stops_a_seed_that_outlasts_its_budget(splitbrain: Splitbrain, budget: str) -> None:
     done = splitbrain("compare", "raft", "quorum", "--time", "10h", "--jobs", "1", budget, "4s", "--json")
-    assert done.returncode == 3 and "the budget ended before the first run of raft, quorum" in done.stderr
+    assert done.returncode == 3 and "the budget ended before the first runs of raft, read-write; quorum" in done.stderr
     assert json.loads(done.stdout)["targets"] == {}
 
 
 def compared_until(tasks: int, folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[int, dict[str, Any]]:
-    """The exit code and the result of a comparison whose budget ends during the task after that many."""
+    """The exit code and result of a comparison whose budget has room for that many runs. Each seed needs eight."""
 
-    def spreading(offered: Iterable[pool.Task], *_: object) -> Iterator[tuple[str, object]]:
-        for task in offered:
-            if next(begun) == tasks:
-                monkeypatch.setattr(Budget, "is_spent", True)
-                return
-            yield task.name, task.function(*task.args, lambda _: None)
+    def admits(_runner: Runner, _plan: object) -> bool:
+        return next(begun) < tasks
 
     begun = count()
-    monkeypatch.setattr(pool, "spreading", spreading)
+    monkeypatch.setattr(Runner, "admits", admits)
     monkeypatch.chdir(folder)
     words = ("--nodes", "3", "--time", "1s", "--settle", "0s", "--seed", "4", "--seeds", "2", "--budget", "100h")
     options = (*words, "--markdown", "table.md", "--json")
@@ -82,7 +76,7 @@ def compared_until(tasks: int, folder: Path, monkeypatch: pytest.MonkeyPatch) ->
 def test_a_seed_that_one_target_has_not_finished_counts_for_none(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    exit_code, found = compared_until(3, tmp_path, monkeypatch)
+    exit_code, found = compared_until(12, tmp_path, monkeypatch)
     assert (exit_code, found["seeds"]) == (0, [4])
     assert found["targets"]["quorum"]["consistent"]["why"].endswith("the budget ended before the extra runs")
     assert [(target["seeds"], target["seeds_planned"]) for target in found["targets"].values()] == 2 * [([4], 2)]
@@ -94,15 +88,15 @@ def test_a_seed_that_one_target_has_not_finished_counts_for_none(
 def test_a_target_without_any_run_makes_a_comparison_inconclusive(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    exit_code, found = compared_until(1, tmp_path, monkeypatch)
+    exit_code, found = compared_until(5, tmp_path, monkeypatch)
     assert (exit_code, list(found["targets"])) == (3, ["quorum"])
 
 
 @pytest.mark.system
-def test_extra_runs_that_a_budget_cuts_short_count_for_no_target(
+def test_extra_runs_that_a_budget_cuts_short_leave_the_rule_untested(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    exit_code, found = compared_until(4, tmp_path, monkeypatch)
+    exit_code, found = compared_until(16, tmp_path, monkeypatch)
     assert (exit_code, found["seeds"]) == (0, [4, 5])
     assert found["targets"]["quorum"]["consistent"]["why"].endswith("the budget ended before the extra runs")
 

@@ -55,17 +55,16 @@ def test_compare_asks_what_is_worse_to_refuse_customers_or_to_oversell(splitbrai
     assert (refused["multi-leader"]["refused"], refused["multi-leader"]["unanswered"]) == (0, 0)
     table = splitbrain(*words, "--seed", "7", "--no-extra-runs", "--verbose").stdout
     assert "units oversold" in table and "acknowledged orders lost" in table
-    said = " ".join(table.split())
-    assert all(" ".join(column["summary"].split()) in said for column in compared.values())
-    assert f"{lww['units oversold']} units oversold" in compared["multi-leader"]["summary"]
+    sold = compared["multi-leader"]["totals"]["units oversold"]
+    assert f"{lww['units oversold']} of {sold:,} units oversold" in compared["multi-leader"]["summary"]
 
 
 def test_compare_prints_a_table(splitbrain: Splitbrain) -> None:
     words = ("compare", "raft", "multi-leader", *BRIEF_PARTITIONS, "--no-extra-runs", "--seed", "7")
     done = splitbrain(*words, "--verbose", "--markdown", "t.md")
     assert done.returncode == 0, done.stderr
-    assert "| not tested (register) | never stale |" in (splitbrain.folder / "t.md").read_text()
-    assert "strongest model not refuted" in done.stdout
+    assert "| raft (not tested) |" in (splitbrain.folder / "t.md").read_text()
+    assert "strongest model" in done.stdout
     assert "compare-raft-multi-leader-7.html" in done.stdout
 
 

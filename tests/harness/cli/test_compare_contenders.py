@@ -36,12 +36,15 @@ def requests(run: Path) -> list[tuple[object, ...]]:
 def test_a_plan_compares_two_settings_of_its_target_with_several_seeds(splitbrain: Splitbrain, tmp_path: Path) -> None:
     listed = "target: quorum:n=3\ncontenders: ['quorum:r=2,w=2', {name: quorum, r: 1, w: 1, label: local}]"
     (tmp_path / "plan.yaml").write_text(listed + BRIEF)
-    compared = splitbrain.json("compare", "--no-extra-runs", "--plan", "plan.yaml", "--csv", "table.csv")
+    compared = splitbrain.json(
+        "compare", "--no-extra-runs", "--plan", "plan.yaml", "--seeds", "3", "--csv", "table.csv"
+    )
     strong, weak = compared["targets"]["quorum:r=2,w=2"], compared["targets"]["local"]
     assert compared["seeds"] == [compared["seed"] + number for number in range(3)]
     assert weak["options"] == {"n": 3, "r": 1, "w": 1}
     assert (strong["strongest_model"], strong["stale_reads"]["stale"]) == ("linearizable", 0)
     assert weak["strongest_model"] != "linearizable" and weak["stale_reads"]["stale"] > 0
+    assert [run["seed"] for run in weak["control_runs"]] == compared["seeds"]
     assert strong["regions"]["east"]["latency_ms"]["write"]["p50"] == pytest.approx(200, rel=0.05)
     assert [target["regions"]["east"]["cut_off"]["share"] for target in (strong, weak)] == [0, 1]
     sent_to_strong, sent_to_weak = (requests(tmp_path / folders[1]) for folders in compared["runs"].values())

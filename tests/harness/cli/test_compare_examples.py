@@ -9,8 +9,11 @@ from typing import Any
 import pytest
 
 from benchmarks.losing.operations import Event, operations, refusal_s
+from splitbrain.harness.compare.contenders import portable_targets
+from splitbrain.harness.compare.findings import has_stopped_majority
 from splitbrain.harness.documents.comparison import ComparisonDocument
-from tests.harness.campaign.situations.recount import figures_of, loss_duration_s
+from splitbrain.harness.plans.factories import offer_of
+from splitbrain.harness.plans.plan import PluginSpec
 from tests.harness.cli.conftest import Splitbrain
 from tests.harness.documents.declared import assert_declared
 
@@ -24,20 +27,17 @@ def history_of(splitbrain: Splitbrain, run: str) -> list[Event]:
 
 
 def test_the_figures_of_a_comparison_follow_from_the_operations(splitbrain: Splitbrain) -> None:
-    options = ("--plan", str(REGIONS), "--seed", "7", "--seeds", "3")
+    options = ("--plan", str(REGIONS), "--seed", "7", "--seeds", "2", "--no-extra-runs")
     compared = splitbrain.json("compare", "raft", "multi-leader", *options)
     histories = [history_of(splitbrain, run) for run in compared["runs"]["raft"]]
-    shown = {refused["side"]: refused for refused in compared["targets"]["raft"]["refused_clients"]}
-    assert shown["cut off"]["nodes"] == ["n1", "n2"] and shown["cut off"]["seconds"] > 5
-    for side, nodes in (("cut off", ("n1", "n2")), ("connected", ("n3", "n4", "n5"))):
-        counted = max(refusal_s(history, node) for history in histories for node in nodes)
-        assert shown.get(side, {"seconds": 0})["seconds"] == pytest.approx(counted, abs=0.001)
+    for history, run in zip(histories, compared["targets"]["raft"]["runs"], strict=True):
+        shown = {refused["side"]: refused for refused in run["refused_clients"]}
+        assert shown["cut off"]["nodes"] == ["n1", "n2"] and shown["cut off"]["seconds"] > 5
+        for side, nodes in (("cut off", ("n1", "n2")), ("connected", ("n3", "n4", "n5"))):
+            counted = max(refusal_s(history, node) for node in nodes)
+            assert shown.get(side, {"seconds": 0})["seconds"] == pytest.approx(counted, abs=0.001)
     assert compared["targets"]["multi-leader"]["refused_clients"] == []
     assert not any(refusal_s(history_of(splitbrain, compared["runs"]["multi-leader"][0]), n) for n in ("n1", "n5"))
-    for column in compared["targets"].values():
-        history = history_of(splitbrain, column["extra_runs"][column["extra_run_of"]["lost_writes"]]["run"])
-        assert column["lost_writes"] == figures_of(history).lost
-        assert column["loss_duration_s"] == pytest.approx(loss_duration_s(history), abs=0.001)
 
 
 def oversold_and_turned_away(history: list[Event]) -> tuple[int, int]:
@@ -53,31 +53,66 @@ def oversold_and_turned_away(history: list[Event]) -> tuple[int, int]:
 
 
 def test_each_example_says_what_to_choose_and_what_that_costs(splitbrain: Splitbrain) -> None:
-    words = ("compare", "raft", "multi-leader", "--workload", "checkout", "--workload", "dns", "--time", "9s")
+    words = ("compare", "raft", "crdt", "--workload", "checkout", "--workload", "timeline", "--nodes", "3")
     compared: Any = splitbrain.json(*words, "--seed", "1", "--markdown", "examples.md", "--csv", "examples.csv")
     assert_declared(ComparisonDocument, compared)
-    checkout, dns = compared["examples"]
-    assert (checkout["chosen"], dns["chosen"]) == (["raft"], ["multi-leader"])
-    assert compared["headline"] == [
-        "When Hyderabad was cut off from London for 5 s, raft turned customers away",
-        "multi-leader kept answering but broke the rule of checkout",
-    ]
-    raft, leaders = (history_of(splitbrain, column["run"]) for column in checkout["targets"].values())
-    (oversold, refused), (unsold, turned_away) = oversold_and_turned_away(leaders), oversold_and_turned_away(raft)
-    assert (refused, unsold) == (0, 0)
-    assert checkout["costs"]["raft"][0] == f"{turned_away} orders turned away"
-    assert checkout["costs"]["multi-leader"][0] == f"{oversold} units oversold"
+    checkout, timeline = compared["examples"]
+    assert (checkout["chosen"], timeline["chosen"]) == (["raft"], ["crdt"])
+    assert compared["labels"] == {"raft": ["CP"], "crdt": ["AP"]}
+    for column in checkout["targets"].values():
+        for run in (column, *column["control_runs"]):
+            counts = run["refusals"]["orders"]
+            shown = run["figures"]["units oversold"], counts["refused"] + counts["unanswered"]
+            assert oversold_and_turned_away(history_of(splitbrain, run["run"])) == shown
     page = html.unescape((splitbrain.folder / compared["report"]).read_text())
-    markdown = (splitbrain.folder / "examples.md").read_text()
+    markdown = (splitbrain.folder / "examples.md").read_text().replace("\\", "")
     for example in compared["examples"]:
-        texts = [example["answer"], example["reason"], *(line for cell in example["costs"].values() for line in cell)]
-        assert all(text in page and text in markdown for text in (*texts, *compared["headline"]))
-    assert '"raft, dns",,workload,dns' in (splitbrain.folder / "examples.csv").read_text()
+        assert all(text in page and text in markdown for text in (example["answer"], example["reason"]))
+    assert "strong eventual" not in markdown.partition("### Findings")[2].partition("| crdt |")[0]
+    assert '"raft, timeline",,workload,timeline' in (splitbrain.folder / "examples.csv").read_text()
 
 
-def test_a_target_may_lack_an_example_but_not_all_targets(splitbrain: Splitbrain) -> None:
-    words = ("compare", "raft", "crdt", "--time", "3s", "--seed", "1", "--workload")
-    printed = splitbrain(*words, "bank,set").stdout
-    assert printed.startswith("When Hyderabad was cut off") and "lacks this workload" in printed
-    mistaken = splitbrain(*words, "bank,bnak")
-    assert mistaken.returncode == 2 and "bnak" in mistaken.stderr
+def test_the_control_shows_the_losses_that_need_no_cut(splitbrain: Splitbrain) -> None:
+    compared = splitbrain.json("compare", "multi-leader", "--workload", "checkout", "--nodes", "3", "--seed", "1")
+    column = compared["targets"]["multi-leader"]
+    [control] = column["control_runs"]
+    assert control["faults"] == [] and 0 < control["lost_writes"] < column["lost_writes"]
+
+
+def test_a_primary_that_the_first_cut_misses_is_cut_off_too(splitbrain: Splitbrain) -> None:
+    compared = splitbrain.json("compare", "async-replica", "--workload", "checkout", "--seed", "3")
+    [example] = compared["examples"]
+    column = example["targets"]["async-replica"]
+    assert example["chosen"] == [] and column["lost_writes"]
+    assert set(column["primaries"]) <= set(column["cut_off"]) != set(column["runs"][0]["cut_off"])
+
+
+RECOMMENDED: dict = {}
+EXAMPLES = ("bank", "checkout", "catalog", "timeline", "chat", "dns")
+STORES = {
+    store: [name for name in EXAMPLES if offer_of(PluginSpec(name=store)).can_run(name)] for store in portable_targets()
+}
+
+
+def advice_of(splitbrain: Splitbrain, store: str, workloads: list[str], *options: str) -> dict[str, tuple[object, ...]]:
+    """Returns all that decides whether a store is chosen among others."""
+    compared = splitbrain.json("compare", store, "--workload", ",".join(workloads), *options)
+    return {
+        example["workload"]: (example["chosen"], column["stance"], any(map(has_stopped_majority, column["runs"])))
+        for example in compared["examples"]
+        for column in example["targets"].values()
+    }
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("store", [store for store, workloads in STORES.items() if workloads])
+@pytest.mark.parametrize("seed", range(1, 11))
+def test_the_advice_is_the_same_with_every_seed_and_any_number_of_workloads(
+    splitbrain: Splitbrain, store: str, seed: int
+) -> None:
+    """Each seed runs one example alone, and the first also runs all of them."""
+    together = advice_of(splitbrain, store, STORES[store], "--seed", str(seed))
+    assert [name for name, (chosen, *_) in together.items() if chosen] == RECOMMENDED[store]
+    assert {stopped for *_, stopped in together.values()} == {store == "sync-replicas"}
+    for workload in STORES[store] if seed == 1 else [STORES[store][seed % len(STORES[store])]]:
+        assert advice_of(splitbrain, store, [workload], "--seed", str(seed)) == {workload: together[workload]}

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import re
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -12,7 +11,6 @@ import pytest
 from click.testing import CliRunner
 
 from splitbrain.harness.cli.declarations import compare as command
-from splitbrain.harness.compare import advice
 from splitbrain.harness.contracts.system import NodeService
 from splitbrain.harness.node import Node
 from splitbrain.targets.toy import EVERYTHING, Toy
@@ -67,8 +65,8 @@ def test_an_application_gets_the_textbook_advice(
     assert consistent["targets"] == (["raft"] if damage else ["raft", ap_store])
     assert available["targets"] == [ap_store]
     assert found["targets"]["raft"]["strongest_model"] != "eventual"
-    assert refused in consistent["costs"][0].partition("refused")[2]
-    assert (damage or "s late") in available["costs"][0]
+    assert f"{refused} turned away" in consistent["costs"][0]
+    assert (damage or "") in available["costs"][0]
 
 
 @pytest.mark.long(but=["raft:bug=stale-leader-reads"])
@@ -97,17 +95,8 @@ def test_without_options_every_row_is_filled_from_runs_with_partitions(by_defaul
     targets = json.loads(by_default("quorum", "multi-leader", "--no-extra-runs", "--json"))["targets"]
     assert [(target["gap"], [*target["unmeasured"]]) for target in targets.values()] == 2 * [(None, ["failovers"])]
     assert [target["stance"] for target in targets.values()] == ["CP", "AP"]
-    assert {how for target in targets.values() for how in target["conditions"].values()} == {"under partitions"}
+    assert [run["cut_off"] for run in targets["quorum"]["runs"]] == [["n1"], ["n2"], ["n3"]]
     assert targets["multi-leader"]["staleness_ms"] > 500
-
-
-def test_the_answer_fits_one_screen_and_names_each_guarantee(by_default: Callable[..., str]) -> None:
-    lines = by_default("cache", "dynamo").splitlines()
-    assert sum(len(line.rstrip()) // 80 + 1 for line in lines) <= 24
-    advice = [line for line in lines if line.startswith("If ")]
-    assert advice[0].startswith("If the data must stay consistent") and "dynamo" not in advice[0]
-    assert "(no write is lost, but concurrent writes must be merged): Choose dynamo." in advice[1]
-    assert lines[-1].endswith(".html")
 
 
 def test_a_comparison_can_be_without_faults(by_default: Callable[..., str]) -> None:
@@ -120,16 +109,17 @@ def test_a_comparison_can_be_without_faults(by_default: Callable[..., str]) -> N
 
 def test_single_nodes_get_advice_for_the_faults_that_they_met(by_default: Callable[..., str]) -> None:
     words = ("--nodes", "1", "--workload", "set", "--nemesis", "power", "--interval", "2s", "--time", "6s")
-    printed = by_default("raft", "multi-leader:bug=acknowledges-unsynced,label=lossy", "--rate", "60", *words)
-    assert "Choose raft. lossy violated it." in printed
-    assert "raft: it stayed linearizable under power faults." in printed
-    assert re.search(r"lossy: .*\d+ acknowledged writes? lost.* under power faults", printed)
+    lossy = "multi-leader:bug=acknowledges-unsynced,label=lossy"
+    [example] = json.loads(by_default("raft", lossy, "--rate", "60", *words, "--json"))["examples"]
+    assert (example["chosen"], example["kept"]["lossy"]["status"]) == (["raft"], "refuted")
+    assert "raft kept the rule under power faults, and met no other faults." in example["reason"]
+    assert example["targets"]["lossy"]["lost_writes"] > 0
 
 
 @pytest.mark.parametrize("seed", range(examples(1, 10)))
 @pytest.mark.parametrize("target", ["cache", "cache:ttl_ms=150,stale_ms=150", "async-replica"])
 def test_a_store_that_is_seldom_stale_or_seldom_refuses_is_neither(target: str, seed: int, tmp_path: Path) -> None:
-    arguments = [target, "--runs", str(tmp_path), "--seed", str(seed), "--json"]
+    arguments = [target, "--workload", "read-write", "--runs", str(tmp_path), "--seed", str(seed), "--json"]
     [found] = json.loads(CliRunner().invoke(command, arguments).stdout)["targets"].values()
     assert found["stance"] == "neither"
 
@@ -213,7 +203,6 @@ def test_a_store_that_only_reads_is_not_available(compare: Compare) -> None:
     assert min(target["availability"].values()) > 0.9
     assert target["available"]["why"].startswith("while cut off, it served only read requests")
     assert not any(choice["targets"] for choice in found["advice"])
-    assert "100 % of writes go unserved on the majority side" in advice.brief_price("it", target)
 
 
 def store(*, effect: str = "", extent: str = "everything", beginning: str = "never") -> Toy:

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.compare.runs import consistency_rank, json_columns, portable_targets
+from splitbrain.harness.compare.contenders import portable_targets
+from splitbrain.harness.compare.runs import json_columns
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans.experiment import Experiment, resolve
@@ -50,7 +51,7 @@ def test_every_cell_of_a_history_with_known_answers(tmp_path: Path) -> None:
     assert found["strongest_model"] == "sequential"
     assert found["workload"] == "register"
     assert found["violation"]["model"] == "linearizable"
-    assert found["availability"] == {"majority": 1, "minority": pytest.approx(0.65, abs=0.01)}, "by time"
+    assert found["availability"] == {"majority": 1, "minority": 0.5}
     assert found["asked"] == {"majority": 2, "minority": 2}
     assert found["availability_by_f"] == {"majority": {"write": 1, "read": 1}, "minority": {"write": 0, "read": 1}}
     assert found["latency_ms"] == {"calm": {"p50": 10, "p99": 10}, "faults": {"p50": 40, "p99": 40}}
@@ -117,16 +118,3 @@ def test_everybody_runs_in_the_simulator_with_the_workload_it_names_first() -> N
     assert {"raft", "crdt", "outbox"} <= set(names)
     assert not {"etcd", "redis"} & set(names)
     assert [first_workload(name) for name in ("raft", "quorum", "crdt")] == ["register", "read-write", "set"]
-
-
-def test_columns_are_ranked_by_model_and_then_by_availability() -> None:
-    def made(model: str | None, minority: float | None) -> dict[str, Any]:
-        return {"strongest_model": model, "availability": {"minority": minority}}
-
-    ranked = [
-        made("linearizable", None), made("linearizable", 0.5), made("causal", 0.1), made("eventual", 1), made(None, 1),
-    ]  # fmt: skip
-    ranked.reverse()
-    backwards = list(ranked)
-    ranked.sort(key=consistency_rank)
-    assert ranked == backwards[::-1]

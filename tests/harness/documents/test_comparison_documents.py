@@ -8,10 +8,11 @@ from click.testing import CliRunner
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.cli.declarations import compare as command
-from splitbrain.harness.compare import tables
-from splitbrain.harness.compare.pooling import ExtraRuns, pooled
+from splitbrain.harness.compare import advice, view
+from splitbrain.harness.compare.findings import Runs
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.comparison import ComparisonDocument, ExtraRun, SeedFigures, TargetFigures
+from splitbrain.harness.documents.comparison import ComparisonDocument, TargetFigures
+from splitbrain.reports import markdown
 from splitbrain.reports.compare import write_comparison
 from tests.harness.compare.test_comparing import cut_off, figures
 from tests.harness.documents.declared import assert_declared
@@ -24,10 +25,10 @@ def test_the_comparison_of_a_release_is_read_and_rendered(tmp_path, release):
     """The releases before these printed the same fields as the first."""
     comparison = reading.read(ComparisonDocument, STORED / release / "comparison.json")
     assert_declared(ComparisonDocument, comparison)
-    targets = comparison["targets"]
-    model = targets["multi-leader"]["strongest_model"]
-    assert model in tables.markdown(targets, "")
-    assert model in write_comparison(targets, tmp_path).read_text()
+    costs = advice.costs(comparison["targets"]["multi-leader"])
+    texts = markdown.drawn(view.outline(comparison)), write_comparison(comparison, tmp_path).read_text()
+    assert costs != [advice.NO_COST]
+    assert all(word in text for cost in costs for word in cost.split() for text in texts)
 
 
 @pytest.mark.system
@@ -36,22 +37,13 @@ def test_a_comparison_prints_only_declared_fields(tmp_path):
     done = CliRunner().invoke(command, [*words, "--runs", str(tmp_path)], standalone_mode=False, catch_exceptions=False)
     comparison = json.loads(done.stdout)
     assert_declared(ComparisonDocument, comparison)
-    assert comparison.keys() == ComparisonDocument.__annotations__.keys() - {"examples"}
-
-
-def test_pooled_figures_have_every_declared_field():
-    """The types require no field, so mypy cannot tell that one is missing."""
-    extra = figures(cut_off(), 3) | {"experiment": "a cut", "cuts_each_node": False, "situation": "primary-cut-off"}
-    target = pooled("raft", [figures(cut_off()), figures(None, 2)], ExtraRuns([extra]))
-    assert_declared(TargetFigures, target)
-    added_by_the_command, of_extra_runs = {"seeds_planned", "overload"}, {"experiment", "cuts_each_node", "situation"}
-    assert TargetFigures.__annotations__.keys() - target.keys() == added_by_the_command | of_extra_runs
-    assert target["runs"][0].keys() == SeedFigures.__annotations__.keys()
-    assert target["extra_runs"][0].keys() == ExtraRun.__annotations__.keys()
+    assert comparison.keys() == ComparisonDocument.__annotations__.keys()
+    lacking = TargetFigures.__annotations__.keys() - comparison["targets"]["multi-leader"].keys()
+    assert lacking == {"situation", "overload"}, "the types require no field, so mypy cannot tell that one is missing"
 
 
 def test_a_target_that_recorded_nothing_is_valid():
-    assert_declared(TargetFigures, pooled("raft", [figures(None)]))
+    assert_declared(TargetFigures, Runs([figures(None)], []).to_json("raft"))
 
 
 def test_a_damaged_comparison_has_one_message():
@@ -70,5 +62,7 @@ def test_what_a_release_did_not_measure_or_check_is_not_invented():
 
 
 def test_reading_leaves_the_figures_of_today_alone():
-    written = json.dumps({"targets": {"raft": pooled("raft", [figures(cut_off())])}, "seed": 1, "report": None})
+    written = json.dumps(
+        {"targets": {"raft": Runs([figures(cut_off())], []).to_json("raft")}, "seed": 1, "report": None}
+    )
     assert reading.parse(ComparisonDocument, written, "compared.json") == json.loads(written)

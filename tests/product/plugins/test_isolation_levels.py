@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -132,10 +133,11 @@ def test_the_levels_keep_a_share_of_the_search(splitbrain) -> None:
 def test_compare_tells_the_levels_of_one_file_apart(splitbrain) -> None:
     contenders = [f"db.yaml:isolation={level}" for level in ("serializable", "read-committed")]
     done = splitbrain("compare", *contenders, *SHORT, "--seeds", "1", "--jobs", "1", "--no-extra-runs")
-    lines = {line.split("  ")[0]: line for line in done.stdout.splitlines()}
-    assert "db:isolation=read-committed" in done.stdout, done.stderr
-    assert lines["isolation not refuted"].split()[3:] == ["strict", "serializable", "monotonic", "atomic", "view"]
-    assert "G-single-item" in lines["anomalies"]
+    rows = [re.split(r"\s{2,}", line.strip()) for line in done.stdout.splitlines()]
+    heading = rows.index(["store", "isolation requested", "isolation not refuted", "anomalies"])
+    strong, weak = rows[heading + 1 : heading + 3]
+    assert (strong[2], weak[2]) == ("strict serializable", "monotonic atomic view")
+    assert "G-single-item" in weak[3]
 
 
 @pytest.mark.system

@@ -11,6 +11,7 @@ from unittest.mock import Mock, patch
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from splitbrain.harness.compare.pooling import pooled
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.attempts import try_plan
@@ -18,7 +19,6 @@ from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Keep, _judged, run_and_judge
 from splitbrain.harness.campaign import results
 from splitbrain.harness.campaign.recording import summary
-from splitbrain.harness.compare.pooling import pooled
 from splitbrain.harness.compare.runs import json_columns
 from splitbrain.harness.contracts.checker import Expectation, Result
 from splitbrain.harness.documents.run_directory import RunFolder

@@ -7,17 +7,11 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.compare import contenders, plans, runs
+from splitbrain.harness.batch.runner import runner_for
+from splitbrain.harness.compare import method, plans
 from splitbrain.harness.plans import targets
-from splitbrain.harness.plans.experiment import resolve
-from splitbrain.harness.plans.loads import time_to_recover_s
-from splitbrain.harness.plans.plan import Plan, PluginSpec
+from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search import overload
-from splitbrain.harness.search.profile import Profile
-from splitbrain.harness.search.situations import PRIMARY_CUT_OFF
-from splitbrain.harness.search.space import Bounds, menu
-from splitbrain.harness.search.survey import Tour
-from tests.targets.installed import NEEDS
 
 
 @pytest.mark.system
@@ -25,39 +19,14 @@ from tests.targets.installed import NEEDS
 def test_the_default_cuts_outlast_a_slow_failover(waits: bool, tmp_path: Path) -> None:
     target = {"name": "standby_store:pair", "timer_s": 50, "waits": waits}
     written = Plan.build({"target": target, "nodes": 2, "workload": {"name": "set", "rate": 5}, "seed": 1})
-    [plan] = plans.by_default([overload.for_measuring(written)], ())
-    run = runs.measured_again(contenders.judged_on_something(plan), tmp_path, lambda progress: None)
+    [entrant] = plans.entrants([overload.for_measuring(written)], (), has_own_faults=False)
+    with runner_for([written], tmp_path, jobs=1) as runner:
+        [found] = method.measure(runner, {method.Pair("pair", "set"): entrant}, [1]).values()
+    run = found["runs"][-1]
+    assert found["consistent"]["status"] == ("tested" if waits else "refuted")
     assert (run["failovers"], run["converged"], run["gap"]) == (1, True, None)
     assert run["outage_s"] == pytest.approx(50, abs=3)
     assert bool(run["lost_writes"]) != waits
-
-
-@pytest.mark.parametrize("target", ["raft", "multi-leader", pytest.param("redis", marks=NEEDS["redis"])])
-def test_a_comparison_cuts_off_the_primary_with_the_plan_of_a_campaign(target: str) -> None:
-    written = Plan.build({"target": target, "nodes": 3, "workload": "read-write", "seed": 1})
-    [default] = plans.by_default([overload.for_measuring(written)], ())
-    compared = plans.primary_cut_off(resolve(contenders.judged_on_something(default)), PluginSpec(name="set"))
-    space = menu(written.target, Bounds(nodes=3))
-    surveyed = Tour(space, "set", None).plan(PRIMARY_CUT_OFF, Profile(), 0)
-
-    differing = {name for name in Plan.model_fields if getattr(compared, name) != getattr(surveyed, name)}
-    assert differing <= {"expect", "skip", "recovery", "patience"}, "only the claims and their deadlines may differ"
-    assert time_to_recover_s(compared, resolve(compared).target) == surveyed.recovery
-    assert default.script[0].options == surveyed.script[0].options
-    if default.failover_waits:
-        assert default.script[0].at == surveyed.script[0].at == 12
-
-
-def test_the_losses_of_a_comparison_are_those_of_the_situation(tmp_path: Path) -> None:
-    written = Plan.build({"target": "multi-leader", "nodes": 3, "workload": "read-write", "time": 2, "seed": 1})
-    plan = contenders.judged_on_something(overload.for_measuring(written))
-    planned = runs.measured_again(plan, tmp_path, lambda progress: None)
-    extra = runs.execute_extra_runs(plan, [planned], tmp_path, lambda progress: None)
-    [run] = [run for run in extra.runs if run.get("situation") == PRIMARY_CUT_OFF.name]
-    impact = json.loads((Path(run["run"]) / "verdict.json").read_text())["impact"]
-    figures = ("lost_writes", "acknowledged_writes", "outage_s", "failovers")
-    assert [run[name] for name in figures] == [impact[name] for name in figures]
-    assert run["lost_writes"]
 
 
 def test_a_target_file_takes_the_values_of_its_variables_as_an_option(tmp_path: Path) -> None:
