@@ -4,36 +4,23 @@ import asyncio
 import json
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, ClassVar
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName, Unsupported, UsageError
+from splitbrain.harness.basics.errors import NodeError, Unsupported, UsageError
 from splitbrain.harness.basics.options import flag, integer
-from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Endpoint, Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Trial
-from splitbrain.targets.etcd import protocol
-from splitbrain.targets.etcd.clients import CLIENTS, EtcdClient
-from splitbrain.targets.etcd.protocol import ASK_S_MAX, FAULTS, leaders
+from splitbrain.targets.database import Database, claim_of, downloads, equal_servers, operator_command, replicas_agree
+from splitbrain.targets.etcd import protocol as etcd_protocol
+from splitbrain.targets.etcd.clients import CLIENTS
+from splitbrain.targets.etcd.protocol import FAULTS, NAME, PORT, Etcd, Members, ask, leaders, statuses
 from splitbrain.targets.etcd.wire import copy_of, failure, get_request, range_of_all, revision
-from splitbrain.targets.protocols.access import equal_servers
-from splitbrain.targets.protocols.administration import downloads, operator_command
+from splitbrain.targets.protocols.preparing import until_ready
 from splitbrain.targets.protocols.request_errors import Malformed, NotSent, Unanswered
-
-# Startup of an etcd node: one foreground daemon, configured by a file in the node's data directory.
-#
-# The file is written before the first start. It contains JSON, which etcd's YAML parser accepts.
-#
-# etcd uses the initial cluster settings only when it starts without data. A removed member therefore needs an empty
-# data directory in order to rejoin. The member also needs a new configuration that lists the current members and sets
-# the cluster state to `existing`. `rejoin_config` generates that configuration. The new data directory is named after
-# the new member ID, so the old directory need not be deleted.
-
-CLIENT_PORT = 2379
-PEER_PORT = 2380
-CONFIG = "etcd.yml"
 
 SNAPSHOT_COUNT = 1_000
 """The number of log entries between snapshots. A test would never reach etcd's default of 100,000 entries."""
@@ -44,23 +31,137 @@ CATCH_UP_ENTRIES = ("SnapshotCatchUpEntries", "experimental-snapshot-catch-up-en
 The setting was renamed in etcd 3.5.
 """
 
+COPY_S_MAX = 5.0
+
+
+def etcd(
+    *,
+    serializable: bool = False,
+    lease: float | str | None = None,
+    fencing: bool = True,
+    election_ms: int = 1000,
+    heartbeat_ms: int = 100,
+    snapshot_count: int = SNAPSHOT_COUNT,
+    catch_up_entries: int | None = None,
+    learners: bool = False,
+    version: str | None = None,
+) -> Database:
+    """etcd: a consistent key-value store on Raft, version 3.4 or later.
+
+    Args:
+        serializable: whether to use serializable reads, which a node serves locally and which may be stale.
+        lease: the time after which an unreleased lock expires, such as `10s`, from 1 s to 1 h. By default, locks never
+            expire and fenced locks use the shortest lease. etcd extends a lease to at least 1.5 election timeouts.
+        fencing: whether the resources of fenced locks reject writes with an outdated fencing token.
+        election_ms: etcd's election timeout, in milliseconds; at least five times `heartbeat_ms`.
+        heartbeat_ms: etcd's heartbeat interval, in milliseconds.
+        snapshot_count: number of log entries after which etcd writes a snapshot.
+        catch_up_entries: number of log entries retained after a snapshot for lagging nodes. A node that lags further is
+            sent the snapshot. By default 5,000, as in etcd.
+        learners: whether a member that rejoins is added as a learner and then promoted.
+        version: a release to download from the Go module proxy (before 3.5: conda-forge); by default the installed one.
+    """
+    protocol = _Protocol(serializable=serializable, lease=lease, fencing=fencing)
+    election = integer(NAME, "election_ms", election_ms, min=50, max=50_000)
+    heartbeat = integer(NAME, "heartbeat_ms", heartbeat_ms, min=10, max=10_000)
+    snapshots = integer(NAME, "snapshot_count", snapshot_count, min=10, max=10_000_000)
+    settings = {"election-timeout": election, "heartbeat-interval": heartbeat, "snapshot-count": snapshots}
+    if catch_up_entries is not None:
+        entries = integer(NAME, "catch_up_entries", catch_up_entries, min=1, max=10_000_000)
+        settings |= dict.fromkeys(CATCH_UP_ENTRIES, entries)
+    if election < 5 * heartbeat:
+        raise UsageError(f"etcd: election_ms must be at least five times heartbeat_ms, not {election}")
+    if protocol.lease_s is not None:
+        protocol.lease_s = max(protocol.lease_s, lease_s_min(election, heartbeat))
+
+    def daemons(node: str, addresses: Mapping[str, str], data: str) -> Sequence[Daemon]:
+        return [etcd_daemon(node, addresses, data, settings)]
+
+    promises: dict[str, Mapping[str, Any]] = {}
+    for promise in protocol.claims:  # a claim is named after its workload, so each workload has its first
+        promises.setdefault(promise["workload"], promise)
+    return _Target(
+        name=NAME,
+        protocol=protocol,
+        service=CommandService(daemons, ("etcd-server",), ("etcd",), downloads=downloads(NAME, version)),
+        claims=[*(claim_of(NAME, **promise) for promise in promises.values()), *replicas_agree(NAME, CLIENTS, FAULTS)],
+        recovery_s=1,
+        standalone=True,
+        membership=EtcdMembership(learners=flag(NAME, "learners", learners)),
+        operator_commands=COMMANDS,
+        replica=_replica,
+        variants=({"snapshot_count": 20, "catch_up_entries": 10},),
+    )
+
+
+def lease_s_min(election_ms: int, heartbeat_ms: int) -> int:
+    """Returns the shortest lease that etcd grants, in seconds: 1.5 election timeouts, rounded up.
+
+    etcd extends shorter leases to this length. A lease can last longer still, because a newly elected leader renews
+    every lease.
+    """
+    return math.ceil(3 * (election_ms // heartbeat_ms) // 2 * heartbeat_ms / 1000)
+
+
+class _Protocol(Etcd):
+    prefix = ""  # the servers hold no other keys
+    workloads = tuple(CLIENTS)
+
+    async def prepare(self, workload: str, servers: Servers) -> None:
+        await _await_reads(servers, servers.nodes)
+
+
+class _Target(Database):
+    every_node_serves = True
+
+    async def node_ready(self, cluster: Cluster, node: str) -> None:
+        await _await_reads(self.servers(cluster), [node])
+
+
+async def _await_reads(servers: Servers, nodes: Sequence[str]) -> None:
+    """Waits until the nodes have served a linearizable read, for which they need a leader and must have caught up."""
+    reads = (partial(demand, servers.cluster, node, "/v3/kv/range", get_request("ready")) for node in nodes)
+    await until_ready(NAME, servers, *reads)
+
+
+async def _replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
+    """Returns the value and revision of each key, and the revision of the whole store."""
+    answer = await ask(_servers(cluster), node, "/v3/kv/range", range_of_all(), COPY_S_MAX)
+    try:
+        return None if answer is None else copy_of(answer)
+    except Malformed:
+        return None
+
+
+async def demand(cluster: Cluster, node: str, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Sends a request on a new connection, and returns the response. Raises `Unanswered`."""
+    return await etcd_protocol.demand(_servers(cluster), node, path, body)
+
+
+def _servers(cluster: Cluster) -> Members:
+    return Members(equal_servers(cluster, PORT))
+
+
+# Startup of an etcd node: one foreground daemon, configured by a file in the node's data directory.
+#
+# The file is written before the first start. It contains JSON, which etcd's YAML parser accepts.
+#
+# etcd uses the initial cluster settings only when it starts without data. A removed member therefore needs an empty
+# data directory in order to rejoin. The member also needs a new configuration that lists the current members and sets
+# the cluster state to `existing`. `rejoin_config` generates that configuration. The new data directory is named after
+# the new member ID, so the old directory need not be deleted.
+
+PEER_PORT = 2380
+CONFIG = "etcd.yml"
+
 
 def peer_url(address: str) -> str:
     return f"http://{address}:{PEER_PORT}"
 
 
-def etcd_daemon(
-    node: str,
-    addresses: Mapping[str, str],
-    data: str,
-    *,
-    election_ms: int,
-    heartbeat_ms: int,
-    snapshot_count: int = SNAPSHOT_COUNT,
-    catch_up_entries: int | None = None,
-) -> Daemon:
+def etcd_daemon(node: str, addresses: Mapping[str, str], data: str, settings: Mapping[str, int]) -> Daemon:
     """Returns the etcd daemon of `node`. `addresses` maps the name of every member to its address."""
-    client = f"http://{addresses[node]}:{CLIENT_PORT}"
+    client = f"http://{addresses[node]}:{PORT}"
     config = {
         "name": node,
         "data-dir": f"{data}/etcd",
@@ -71,15 +172,12 @@ def etcd_daemon(
         "initial-cluster": initial_cluster({name: peer_url(address) for name, address in addresses.items()}),
         "initial-cluster-token": "splitbrain",
         "initial-cluster-state": "new",
-        "election-timeout": election_ms,
-        "heartbeat-interval": heartbeat_ms,
-        "snapshot-count": snapshot_count,
+        **settings,
         "enable-grpc-gateway": True,  # etcd's default for command-line flags, but not for a configuration file
         "logger": "zap",
         "log-outputs": ["stderr"],
-        **({} if catch_up_entries is None else dict.fromkeys(CATCH_UP_ENTRIES, catch_up_entries)),
     }
-    return Daemon("etcd", ("etcd", "--config-file", f"{data}/{CONFIG}"), CLIENT_PORT, files={CONFIG: written(config)})
+    return Daemon("etcd", ("etcd", "--config-file", f"{data}/{CONFIG}"), PORT, files={CONFIG: written(config)})
 
 
 def rejoin_config(config: Mapping[str, Any], members: Mapping[str, str], member: str) -> dict[str, Any]:
@@ -118,7 +216,7 @@ async def _defragment(cluster: Cluster, node: str) -> None:
 
 
 async def _move_leader(cluster: Cluster, node: str) -> None:
-    found = await statuses(cluster)
+    found = await statuses(_servers(cluster))
     place = cluster.nodes.index(node)
     successors = [one for one in (*cluster.nodes[place + 1 :], *cluster.nodes[:place]) if one in found]
     if not successors:
@@ -225,7 +323,7 @@ async def _leader(cluster: Cluster) -> str:
 
     Raises `Failed` if there is no leader, because the membership change then cannot be sent.
     """
-    found = leaders(await statuses(cluster))
+    found = leaders(await statuses(_servers(cluster)))
     if not found:
         raise Failed({"type": "no-leader", "text": "no node reports being the leader"})
     return found[0]
@@ -278,196 +376,3 @@ def _config(node: str, text: str) -> dict[str, Any]:
     except ValueError, LookupError, TypeError, RecursionError:
         pass
     raise NodeError(f"{node}: {CONFIG} no longer holds the configuration that splitbrain wrote")
-
-
-READY_S_MAX = 60.0
-ANSWER_S_MAX = 5.0
-POLL_S = 0.1
-
-
-class _Protocol(protocol.Etcd):
-    prefix = ""  # the servers hold no other keys
-
-
-@dataclass(frozen=True, slots=True)
-class Etcd:
-    service: CommandService
-    serializable: bool
-    lease_s: int | None
-    fencing: bool = True
-    name: str = "etcd"
-    workloads: Sequence[str] = tuple(CLIENTS)
-    large_values = ("register",)
-    is_database = True
-    every_node_serves = True
-    membership: Membership = field(default_factory=EtcdMembership)
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 1
-    standalone: ClassVar[bool] = True
-    operator_commands: ClassVar[Mapping[str, OperatorCommand]] = COMMANDS
-    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20, "catch_up_entries": 10},)
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees that etcd is expected to keep under `FAULTS`.
-
-        By default, these include linearizability and strict serializability. Some options weaken or remove claims.
-        """
-        expected: dict[str, Any] = {}
-        for claim in self._protocol.claims:  # a claim is named after its workload, so each workload has its first
-            expected.setdefault(claim["workload"], claim["expect"])
-        return (
-            *(_claim(workload, expect) for workload, expect in expected.items()),
-            *(
-                Claim.of(f"etcd-{workload}-replicas", "replicas-agree", workload=workload, nemeses=FAULTS)
-                for workload in CLIENTS
-            ),
-        )
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(CLIENT_PORT)
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> EtcdClient:
-        if workload not in CLIENTS:
-            raise UnknownName(f"etcd has no client for workload {workload!r}; supported: {', '.join(CLIENTS)}")
-        return self._protocol.client(workload, equal_servers(cluster, CLIENT_PORT), node)
-
-    async def ready(self, cluster: Cluster) -> None:
-        """Waits until every node has served a linearizable read, which requires a leader with a quorum."""
-        try:
-            async with asyncio.timeout(READY_S_MAX):
-                await asyncio.gather(*(_answers(cluster, node) for node in cluster.nodes))
-        except TimeoutError:
-            raise NodeError(
-                f"etcd did not become ready: not every node answered a read within {READY_S_MAX:g} s"
-            ) from None
-
-    async def node_ready(self, cluster: Cluster, node: str) -> None:
-        """Waits until the node has served a linearizable read, for which it must have caught up."""
-        await _answers(cluster, node)
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the nodes that report being the leader.
-
-        If several do, returns only the nodes with the highest term.
-        """
-        return await self._protocol.primaries(equal_servers(cluster, CLIENT_PORT))
-
-    async def replica(self, cluster: Cluster, node: str) -> Mapping[str, str] | None:
-        """Returns the data on `node`, or None if the node sends no valid response.
-
-        The data consists of the value and revision of each key, and the revision of the whole store.
-        """
-        answer = await ask(cluster, node, "/v3/kv/range", range_of_all(), seconds=ANSWER_S_MAX)
-        try:
-            return None if answer is None else copy_of(answer)
-        except Malformed:
-            return None
-
-    @property
-    def _protocol(self) -> _Protocol:
-        return _Protocol(serializable=self.serializable, lease=self.lease_s, fencing=self.fencing)
-
-
-def etcd(
-    *,
-    serializable: bool = False,
-    lease: float | str | None = None,
-    fencing: bool = True,
-    election_ms: int = 1000,
-    heartbeat_ms: int = 100,
-    snapshot_count: int = SNAPSHOT_COUNT,
-    catch_up_entries: int | None = None,
-    learners: bool = False,
-    version: str | None = None,
-) -> Etcd:
-    """etcd: a consistent key-value store on Raft, version 3.4 or later.
-
-    Args:
-        serializable: whether to use serializable reads, which a node serves locally and which may be stale.
-        lease: the time after which an unreleased lock expires, such as `10s`, from 1 s to 1 h. By default, locks never
-            expire and fenced locks use the shortest lease. etcd extends a lease to at least 1.5 election timeouts.
-        fencing: whether the resources of fenced locks reject writes with an outdated fencing token.
-        election_ms: etcd's election timeout, in milliseconds; at least five times `heartbeat_ms`.
-        heartbeat_ms: etcd's heartbeat interval, in milliseconds.
-        snapshot_count: number of log entries after which etcd writes a snapshot.
-        catch_up_entries: number of log entries retained after a snapshot for lagging nodes. A node that lags further is
-            sent the snapshot. By default 5,000, as in etcd.
-        learners: whether a member that rejoins is added as a learner and then promoted.
-        version: a release to download from the Go module proxy (before 3.5: conda-forge); by default the installed one.
-    """
-    lease_s = _Protocol(serializable=serializable, lease=lease, fencing=fencing).lease_s
-    election = integer("etcd", "election_ms", election_ms, min=50, max=50_000)
-    heartbeat = integer("etcd", "heartbeat_ms", heartbeat_ms, min=10, max=10_000)
-    snapshots = integer("etcd", "snapshot_count", snapshot_count, min=10, max=10_000_000)
-    catch_up = (
-        None
-        if catch_up_entries is None
-        else integer("etcd", "catch_up_entries", catch_up_entries, min=1, max=10_000_000)
-    )
-    if election < 5 * heartbeat:
-        raise UsageError(f"etcd: election_ms must be at least five times heartbeat_ms, not {election}")
-    if lease_s is not None:
-        lease_s = max(lease_s, lease_s_min(election, heartbeat))
-
-    def daemons(node: str, addresses: Mapping[str, str], data: str) -> Sequence[Daemon]:
-        return [
-            etcd_daemon(
-                node,
-                addresses,
-                data,
-                election_ms=election,
-                heartbeat_ms=heartbeat,
-                snapshot_count=snapshots,
-                catch_up_entries=catch_up,
-            )
-        ]
-
-    return Etcd(
-        CommandService(daemons, ("etcd-server",), ("etcd",), downloads=downloads("etcd", version)),
-        serializable,
-        lease_s,
-        fencing,
-        membership=EtcdMembership(learners=flag("etcd", "learners", learners)),
-    )
-
-
-def lease_s_min(election_ms: int, heartbeat_ms: int) -> int:
-    """Returns the shortest lease that etcd grants, in seconds: 1.5 election timeouts, rounded up.
-
-    etcd extends shorter leases to this length. A lease can last longer still, because a newly elected leader renews
-    every lease.
-    """
-    return math.ceil(3 * (election_ms // heartbeat_ms) // 2 * heartbeat_ms / 1000)
-
-
-def _claim(workload: str, expect: Any) -> Claim:
-    return Claim.of(f"etcd-{workload}", expect, workload=workload, nemeses=FAULTS)
-
-
-async def _answers(cluster: Cluster, node: str) -> None:
-    for _ in range(round(READY_S_MAX / POLL_S)):
-        if await ask(cluster, node, "/v3/kv/range", get_request("ready"), seconds=ANSWER_S_MAX) is not None:
-            return
-        await asyncio.sleep(POLL_S)
-    raise TimeoutError
-
-
-# One-off requests to the etcd target's nodes, each on a new connection.
-
-
-async def ask(
-    cluster: Cluster, node: str, path: str, body: Mapping[str, Any], seconds: float = ASK_S_MAX
-) -> dict[str, Any] | None:
-    """Sends a request and returns the response, or None on an error or a timeout."""
-    return await protocol.ask(protocol.Members(equal_servers(cluster, CLIENT_PORT)), node, path, body, seconds)
-
-
-async def demand(cluster: Cluster, node: str, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
-    """Sends a request to a node and returns the response. Raises `Unanswered` if the request fails."""
-    return await protocol.demand(protocol.Members(equal_servers(cluster, CLIENT_PORT)), node, path, body)
-
-
-async def statuses(cluster: Cluster) -> dict[str, dict[str, Any]]:
-    return await protocol.statuses(protocol.Members(equal_servers(cluster, CLIENT_PORT)))

@@ -6,73 +6,25 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import replace
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
-from typing import ClassVar
 
 from splitbrain.harness.basics.errors import ClusterError, Unsupported
 from splitbrain.harness.basics.options import integer
-from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Endpoint
-from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Membership, Trial
+from splitbrain.targets.database import Database, release
 from splitbrain.targets.protocols import line_protocol
-from splitbrain.targets.protocols.administration import release
-from splitbrain.targets.protocols.line_protocol import LineMembership
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "power", "membership")
+"""Power losses are included, because the library syncs log entries before acknowledging them."""
 
 DEFINITE = frozenset(("not-leader", "no-leader", "busy"))
 """The server's error codes for requests that were not appended to the log."""
 
 
-@dataclass(frozen=True, slots=True)
-class HashicorpRaft:
-    service: CommandService
-    version: str | None = None
-    name: str = "hashicorp-raft"
-    workloads: Sequence[str] = line_protocol.WORKLOADS
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 2
-    standalone: ClassVar[bool] = True
-    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20}, {"snapshot_count": 100})
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees that hashicorp/raft is expected to keep.
-
-        They cover power loss, because the library syncs log entries before acknowledging them.
-        """
-        return line_protocol.claims(self.name, FAULTS)
-
-    def build(self) -> None:
-        build_server(self.version)
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(line_protocol.PORT)
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> line_protocol.KeyClient:
-        return line_protocol.client(workload, cluster, node, system=self.name, definite=DEFINITE)
-
-    async def ready(self, cluster: Cluster) -> None:
-        await line_protocol.ready(cluster, self.name)
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the nodes that report being the leader.
-
-        If several do, returns only the nodes with the highest term.
-        """
-        return await line_protocol.primaries(cluster)
-
-    async def replica(self, cluster: Cluster, node: str) -> Mapping[str, str] | None:
-        return await line_protocol.replica(cluster, node)
-
-
-def hashicorp_raft(*, snapshot_count: int = 1000, version: str | None = None) -> HashicorpRaft:
+def hashicorp_raft(*, snapshot_count: int = 1000, version: str | None = None) -> Database:
     """hashicorp/raft: a Go library for Raft, wrapped in a key-value server that is built with Go on first use.
 
     Args:
@@ -88,7 +40,9 @@ def hashicorp_raft(*, snapshot_count: int = 1000, version: str | None = None) ->
         return [Daemon("raft", (program, node, data, str(entries), *members), line_protocol.PORT)]
 
     service = CommandService(daemons, packages=(), programs=(), files=(program,))
-    return HashicorpRaft(service, version, membership=LineMembership("hashicorp-raft", DEFINITE))
+    library = line_protocol.raft_library("hashicorp-raft", service, faults=FAULTS, definite=DEFINITE)
+    variants = ({"snapshot_count": 20}, {"snapshot_count": 100})
+    return replace(library, standalone=True, variants=variants, build=partial(build_server, version))
 
 
 # Compilation of the hashicorp/raft test server with the installed Go toolchain.

@@ -76,6 +76,7 @@ class Kafka:
     proxy_ports: Mapping[str, int] = {}
     workloads = ("log", "stream")
     large_values = ("log",)
+    unclean_election = False
 
     def __init__(
         self,
@@ -130,14 +131,6 @@ class Kafka:
     def claim_basis(self) -> str:
         return self._terms.basis
 
-    def topic_settings(self, replicas: int, *, unclean_election: bool = False) -> dict[str, str]:
-        return {
-            "min.insync.replicas": str(min(self.min_in_sync, replicas)),
-            "unclean.leader.election.enable": str(unclean_election).lower(),
-            "retention.ms": "-1",
-            **({"flush.messages": "1"} if self.synced else {}),
-        }
-
     def meet(self, workload: Workload) -> None:
         if isinstance(workload, Log):
             workload.from_start = workload.retained = True
@@ -180,8 +173,15 @@ class Kafka:
     async def primaries(self, servers: Servers) -> Sequence[str]:
         return await partition_leaders(self._security.access(servers))
 
-    async def create(self, workload: str, servers: Access, replicas: int, settings: Mapping[str, str]) -> None:
+    async def create(self, workload: str, servers: Access, replicas: int) -> None:
         """Makes one attempt to create what a workload needs. Raises `Unanswered` or `UsageError`."""
+        settings = {
+            "min.insync.replicas": str(min(self.min_in_sync, replicas)),
+            "unclean.leader.election.enable": str(self.unclean_election).lower(),
+            "retention.ms": "-1",
+            **({"flush.messages": "1"} if self.synced else {}),
+            **_KEEP_RECORDS,
+        }
         if workload != Stream.name:
             await create_topic(servers, replicas, settings)
             return
@@ -193,8 +193,7 @@ class Kafka:
 
     async def _prepare(self, workload: str, servers: Access) -> None:
         brokers = await count_brokers(servers)
-        replicas = self.replicas or min(brokers, _USUAL_REPLICAS)
-        await self.create(workload, servers, replicas, {**self.topic_settings(replicas), **_KEEP_RECORDS})
+        await self.create(workload, servers, self.replicas or min(brokers, _USUAL_REPLICAS))
 
     async def _self_reports(self, servers: Access) -> dict[str, SelfReport]:
         await count_brokers(servers)

@@ -6,121 +6,30 @@ Every node is both a broker and a KRaft controller.
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 
-from splitbrain.harness.basics.errors import UnknownName
 from splitbrain.harness.basics.options import duration, flag, integer
-from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Client, Endpoint
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Membership, Trial
-from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.history.events import NO_CRASH
-from splitbrain.targets.kafka import clients
-from splitbrain.targets.kafka import protocol as kafka_protocol
-from splitbrain.targets.kafka.protocol import ALL
-from splitbrain.targets.kafka.wire import Broker, Partition
-from splitbrain.targets.protocols.access import equal_servers
-from splitbrain.targets.protocols.administration import MovedReplicas, downloads, java
-from splitbrain.targets.protocols.connections import until_ready
+from splitbrain.targets.database import Database, MovedReplicas, claim_of, downloads, equal_servers, java
+from splitbrain.targets.kafka.clients import PORT, connect_to_broker, metadata_from, partition_leaders
+from splitbrain.targets.kafka.protocol import NAME, Kafka
+from splitbrain.targets.protocols.access import Access
 from splitbrain.targets.protocols.request_errors import NotSent
 from splitbrain.workloads.stream import Stream
 
-NAME = "kafka"
+LATE_CONTROLLERS = "while waiting for the (controller to acknowledge|broker to be unfenced)"
+"""The log of a broker that exits during its start, because the controllers respond too late."""
 
 
-@dataclass(slots=True)
-class _Load:
-    """The workload that the target has met, and the protocol that serves it.
-
-    Only `stream` gets settings for the coordinators, because `log` uses neither groups nor transactions.
-    """
-
-    workload: str = "log"
-    protocol: kafka_protocol.Kafka | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Kafka:
-    service: CommandService
-    acks: int
-    replicas: int
-    min_in_sync: int
-    unclean_election: bool
-    synced: bool
-    name: str = NAME
-    workloads: Sequence[str] = ("log", "stream")
-    large_values = ("log",)
-    is_database = True
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 5
-    expected_exits: Sequence[str] = ("while waiting for the (controller to acknowledge|broker to be unfenced)",)
-    """Log patterns that mark an exit as expected.
-
-    During startup, a broker exits if the controllers respond too late.
-    """
-    _load: _Load = field(default_factory=_Load, repr=False, compare=False)
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The claims that no committed record is lost, as long as at least one in-sync replica retains its log.
-
-        If only the leader acknowledges records, or unclean leader election is enabled, Kafka does not give this
-        guarantee. The claims then apply only to runs without faults.
-        """
-        return tuple(
-            Claim.of(
-                f"kafka-{claim['expect']}",
-                claim["expect"],
-                workload=claim["workload"],
-                nemeses=() if self.unclean_election else claim["nemeses"],
-            )
-            for claim in self._protocol.claims
-            if claim["expect"] != NO_CRASH
-        )
-
-    def meet(self, workload: Workload) -> None:
-        self._load.workload = workload.name
-        self._protocol.meet(workload)
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(CLIENT_PORT)
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> Client:
-        """Returns a client that asks `node` for the leaders and coordinators."""
-        if workload not in self.workloads:
-            raise UnknownName(f"kafka has no client for workload {workload!r}; supported: log, stream")
-        return self._protocol.client(workload, equal_servers(cluster, CLIENT_PORT), node)
-
-    async def ready(self, cluster: Cluster) -> None:
-        """Creates the topic. Waits until every broker reports the topic and the partition leader serves requests."""
-        await until_ready(NAME, partial(self._create, cluster))
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the leader of the first partition that most brokers report."""
-        return await self._protocol.primaries(equal_servers(cluster, CLIENT_PORT))
-
-    @property
-    def _protocol(self) -> kafka_protocol.Kafka:
-        if self._load.protocol is None:
-            acks, sync = "all" if self.acks == ALL else self.acks, "always" if self.synced else "default"
-            self._load.protocol = kafka_protocol.Kafka(acks=acks, min_in_sync=self.min_in_sync, sync=sync)
-        return self._load.protocol
-
-    async def _create(self, cluster: Cluster) -> None:
-        replicas = min(self.replicas, len(cluster.nodes))
-        settings = self._protocol.topic_settings(replicas, unclean_election=self.unclean_election)
-        servers = equal_servers(cluster, CLIENT_PORT)
-        if self._load.workload == Stream.name:
+class _Protocol(Kafka):
+    async def create(self, workload: str, servers: Access, replicas: int) -> None:
+        if workload == Stream.name:
             from splitbrain.targets.kafka.stream_client import enable_newest_transactions
 
             await enable_newest_transactions(servers)
-        await self._protocol.create(self._load.workload, servers, replicas, settings)
+        await super().create(workload, servers, min(replicas, len(servers.nodes)))
 
 
 def kafka(
@@ -132,7 +41,7 @@ def kafka(
     sync: str = "default",
     session_timeout: float | str = "3s",
     version: str = "4.4.0",
-) -> Kafka:
+) -> Database:
     """Apache Kafka: a replicated log with a leader and in-sync replicas, on KRaft.
 
     Args:
@@ -145,29 +54,32 @@ def kafka(
         session_timeout: how long a broker may miss heartbeats before it is removed as leader or in-sync replica.
         version: the release to download from Maven Central, 3.8 or later.
     """
-    protocol = kafka_protocol.Kafka(acks=acks, min_in_sync=min_in_sync, sync=sync)
+    kept = integer(NAME, "replicas", replicas, min=1, max=100)
+    protocol = _Protocol(acks=acks, replicas=kept, min_in_sync=min_in_sync, sync=sync)
+    protocol.unclean_election = flag(NAME, "unclean_election", unclean_election)
     silent_ms = round(1000 * duration(NAME, "session_timeout", session_timeout, min_s=1, max_s=600))
     settings = {
         "broker.session.timeout.ms": silent_ms,
         "broker.heartbeat.interval.ms": silent_ms // 6,
         "replica.lag.time.max.ms": silent_ms,
     }
-    load = _Load()
 
     def daemons(node: str, addresses: Mapping[str, str], data: str) -> Sequence[Daemon]:
-        coordinators = _coordinator_settings(len(addresses)) if load.workload == Stream.name else {}
+        coordinators = _coordinator_settings(len(addresses)) if target.workload == Stream.name else {}
         return [broker_daemon(node, addresses, data, {**settings, **coordinators})]
 
-    return Kafka(
-        CommandService(daemons, ("default-jre-headless",), ("java",), downloads=downloads(NAME, version or "")),
-        acks=protocol.acks,
-        replicas=integer(NAME, "replicas", replicas, min=1, max=100),
-        min_in_sync=protocol.min_in_sync,
-        unclean_election=flag(NAME, "unclean_election", unclean_election),
-        synced=protocol.synced,
+    # After an unclean election, committed records may be lost, so the claims then cover only runs without faults.
+    covered = {"nemeses": ()} if unclean_election else {}
+    target: Database = Database(
+        name=NAME,
+        protocol=protocol,
+        service=CommandService(daemons, ("default-jre-headless",), ("java",), downloads=downloads(NAME, version or "")),
+        claims=[claim_of(NAME, **{**one, **covered}) for one in protocol.claims if one["expect"] != NO_CRASH],
+        recovery_s=5,
         membership=MovedReplicas(NAME, replica_holders, move_replica),
-        _load=load,
+        expected_exits=(LATE_CONTROLLERS,),
     )
+    return target
 
 
 def _coordinator_settings(brokers: int) -> Mapping[str, object]:
@@ -189,7 +101,6 @@ def _coordinator_settings(brokers: int) -> Mapping[str, object]:
 # This module formats the node's storage by writing `meta.properties` directly, because Kafka's formatting tool would
 # start another JVM. Kafka's jar files are found on Python's module path, because clusters pass that path on to nodes.
 
-CLIENT_PORT = 9092
 CONTROLLER_PORT = 9093
 
 CLUSTER_ID = "c3BsaXRicmFpbi1rYWZrYQ"
@@ -220,7 +131,7 @@ def broker_daemon(node: str, addresses: Mapping[str, str], data: str, settings: 
     own = {
         "node.id": number,
         "controller.quorum.voters": ",".join(voters),
-        "listeners": f"PLAINTEXT://{address}:{CLIENT_PORT},CONTROLLER://{address}:{CONTROLLER_PORT}",
+        "listeners": f"PLAINTEXT://{address}:{PORT},CONTROLLER://{address}:{CONTROLLER_PORT}",
         "log.dirs": f"{data}/logs",
     }
     files = {
@@ -236,28 +147,14 @@ def _properties(values: Mapping[str, object]) -> str:
     return "".join(f"{name}={value}\n" for name, value in values.items())
 
 
-# Lookup of the Kafka partition's leader and replicas, and reassignment of a replica.
-
-
-async def connected(cluster: Cluster, node: str) -> Broker:
-    """Opens a connection to a node's broker. Raises `Unanswered`."""
-    return await clients.connect_to_broker(equal_servers(cluster, CLIENT_PORT), node)
-
-
-async def partition(cluster: Cluster, node: str) -> Partition:
-    """Returns the partition's metadata as `node` reports it. Raises `Unanswered`."""
-    return (await clients.metadata_from(equal_servers(cluster, CLIENT_PORT), node)).partition
-
-
-async def leaders(cluster: Cluster) -> Sequence[str]:
-    """Returns the partition leader that most brokers report, if any."""
-    return await clients.partition_leaders(equal_servers(cluster, CLIENT_PORT))
+# Lookup of the partition's replicas, and reassignment of a replica.
 
 
 async def replica_holders(cluster: Cluster) -> Sequence[str]:
     """Returns the nodes that have a replica, according to the leader. Raises `Unanswered`."""
-    for leader in await leaders(cluster):
-        replicas = (await partition(cluster, leader)).replicas
+    servers = equal_servers(cluster, PORT)
+    for leader in await partition_leaders(servers):
+        replicas = (await metadata_from(servers, leader)).partition.replicas
         return [node for number, node in enumerate(cluster.nodes) if number in replicas]
     raise NotSent("no broker reports a partition leader")
 
@@ -266,5 +163,5 @@ async def move_replica(cluster: Cluster, node: str) -> None:
     """Moves the replica on `node` to the first node that has no replica. Raises `Unanswered`."""
     before = await replica_holders(cluster)
     after = [one for one in before if one != node] + [one for one in cluster.nodes if one not in before][:1]
-    with closing(await connected(cluster, node)) as broker:
+    with closing(await connect_to_broker(equal_servers(cluster, PORT), node)) as broker:
         await broker.reassign([cluster.nodes.index(one) for one in after])

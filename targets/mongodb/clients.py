@@ -15,21 +15,18 @@ from uuid import uuid4
 from bson import Int64
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
-from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.history import operation
 from splitbrain.harness.history.operation import Operation
 from splitbrain.targets.mongodb.wire import (
     STALE,
     Connection,
-    access_to,
     ask,
     check_written,
     connection_to,
     failure,
     primary_of,
 )
-from splitbrain.targets.protocols.access import Address
+from splitbrain.targets.protocols.access import Access, Address
 from splitbrain.targets.protocols.request_errors import (
     Broken,
     Malformed,
@@ -87,17 +84,14 @@ class Concerns:
 
 
 class MongoClient:
-    """The base class of the MongoDB clients. A client connects to its assigned node and to the primary.
-
-    A plain cluster stands for servers on consecutive ports (see `wire.access_to`).
-    """
+    """The base class of the MongoDB clients. A client connects to its assigned node and to the primary."""
 
     does: ClassVar[dict[str, Callable[[Any, Operation], Awaitable[Any]]]]
 
-    def __init__(self, cluster: Servers | Cluster, node: str, concerns: Concerns) -> None:
+    def __init__(self, servers: Access, node: str, concerns: Concerns) -> None:
         self.concerns = concerns
         self.server: str | None = None
-        self._servers = access_to(cluster)
+        self._servers = servers
         self._own = (node, self._servers.port_of(node))
         self._lines: dict[Address, Connection] = {}
         self._primary: Address | None = None
@@ -236,8 +230,8 @@ class SetClient(MongoClient):
 class AppendClient(MongoClient):
     """A client that stores each list in a document, and runs each operation as one transaction on the primary."""
 
-    def __init__(self, cluster: Servers | Cluster, node: str, concerns: Concerns) -> None:
-        super().__init__(cluster, node, concerns)
+    def __init__(self, servers: Access, node: str, concerns: Concerns) -> None:
+        super().__init__(servers, node, concerns)
         self._session = {"id": uuid4()}
         self._transactions = 0
         self._open = False

@@ -16,9 +16,7 @@ from bson.codec_options import CodecOptions, DatetimeConversion
 from bson.errors import InvalidBSON
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
-from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.protocol import Servers
-from splitbrain.harness.contracts.system import System
 from splitbrain.targets.protocols import request_errors
 from splitbrain.targets.protocols.access import (
     SHA_1,
@@ -140,18 +138,6 @@ async def _answer(reader: asyncio.StreamReader, number: int) -> dict[str, Any]:
 
 PORT = 27017
 ASK_S_MAX = 1.0
-
-
-def numbered_servers(cluster: Cluster) -> Access:
-    """Returns the servers of a system whose nodes listen on consecutive ports, in the order of their names."""
-    return Access(cluster, System.of_equals(cluster.nodes), lambda node: PORT + sorted(cluster.nodes).index(node))
-
-
-def access_to(servers: Servers | Cluster) -> Access:
-    """Returns the servers with their login and TLS, if they have any."""
-    if isinstance(servers, Access):
-        return servers
-    return Security().access(servers) if isinstance(servers, Servers) else numbered_servers(servers)
 
 
 def connection_to(servers: Access, node: str, port: int | None = None) -> Connection:

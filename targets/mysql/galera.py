@@ -6,60 +6,43 @@ All nodes certify transactions in the same order. The protocol and the errors ar
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics.options import flag
-from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import CommandService, Daemon
 from splitbrain.harness.history.events import WORKS_AGAIN
+from splitbrain.targets.database import Database, change_members, downloads, read_members, replicas_agree
 from splitbrain.targets.mysql import mariadb
-from splitbrain.targets.mysql.mariadb import DIALECT, PACKAGES, PORT
+from splitbrain.targets.mysql.mariadb import DIALECT, LOGIN, PACKAGES, PORT
 from splitbrain.targets.mysql.protocol import Mysql
 from splitbrain.targets.mysql.wire import DATABASE, USER, MysqlSession
-from splitbrain.targets.protocols import administration
-from splitbrain.targets.protocols.administration import downloads
-from splitbrain.targets.protocols.connections import until_ready
 from splitbrain.targets.protocols.promise_rows import REPLICATION
 from splitbrain.targets.protocols.request_errors import NotSent, Unanswered
 from splitbrain.targets.protocols.sql_products import MARIADB
 from splitbrain.targets.sql import target
 from splitbrain.targets.sql.session import REPEATABLE_READ, Session, despite_lost_commits
 from splitbrain.targets.sql.statements import tables as sql_tables
-from splitbrain.targets.sql.target import Database, terms_of
+from splitbrain.targets.sql.target import FAULTS, KnownSql, isolation_claims, terms_of
 
 NAME = "galera"
 
 
-@dataclass(frozen=True, slots=True)
-class Galera(Database):
-    dropped_claims: ClassVar[Sequence[str]] = (WORKS_AGAIN,)
-    """A cluster that has lost its quorum may need an operator; see "Resetting the Quorum" in Galera's manual."""
+class _Protocol(KnownSql):
+    """Every Galera node accepts writes, so there is no primary."""
 
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees of the isolation level, and that every node applies every commit."""
-        isolation = super(Galera, self).claims
-        return [*isolation, *self.agreement_claims({fault for claim in isolation for fault in claim.nemeses})]
+    async def primary(self, servers: Servers, node: str) -> Session:
+        return await self.session(servers, node)
 
-    async def primary(self, cluster: Cluster, node: str) -> Session:
-        """Connects to `node`, since every Galera node accepts writes."""
-        return await self.session(cluster, node)
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns no nodes, since Galera has no primary."""
+    async def primaries(self, servers: Servers) -> Sequence[str]:
         return ()
 
-    async def ready(self, cluster: Cluster) -> None:
-        await until_ready(NAME, partial(self._joined, cluster))
-        await Database.ready(self, cluster)
-        await until_ready(NAME, partial(self._joined, cluster))
-
-    async def _joined(self, cluster: Cluster) -> None:
-        for node in cluster.nodes:
-            with closing(await self.session(cluster, node)) as session:
+    async def check_replicas(self, servers: Servers) -> None:
+        for node in servers.nodes:
+            with closing(await self.session(servers, node)) as session:
                 await session.run("SET SESSION wsrep_sync_wait = 15")
                 [(_, state)] = (await session.run("SHOW STATUS LIKE 'wsrep_local_state_comment'")).rows
             if state != "Synced":
@@ -76,7 +59,7 @@ def galera(
     scan: bool = False,
     settings: Mapping[str, Any] | None = None,
     version: str | None = None,
-) -> Galera:
+) -> Database:
     """MariaDB with Galera: a relational database in which every node accepts writes, at repeatable read.
 
     Args:
@@ -103,25 +86,29 @@ def galera(
         "set": {"set-full": {"linearizable": fresh}},
         **({"register": "linearizable"} if fresh else {}),
     }
-    return Galera(
-        name=NAME,
-        service=CommandService(
-            daemons, (*PACKAGES, "galera-4", "socat"), ("mariadbd", "socat"), downloads=downloads("mariadb", version)
-        ),
+    protocol = _Protocol(
+        port=PORT,
+        connect=Mysql(user=USER, database=DATABASE).open,
         # After any COMMIT error, the transaction may still have reached the other nodes.
         dialect=replace(DIALECT, system=NAME, definite=lambda refusal: False),
         tables=sql_tables(NAME, count=tables, index=index, writes=writes, for_update=for_update, scan=scan),
         isolation="repeatable read",
-        expected=expected,
-        after_crash=despite_lost_commits(expected),
-        unsafe=terms.unsafe,
-        claim_basis=terms.basis,
-        connect=Mysql(user=USER, database=DATABASE).open,
-        port=PORT,
-        user=USER,
-        database=DATABASE,
-        membership=GaleraMembership(),
+    )
+    covered = {*FAULTS, "membership"}.difference(terms.unsafe)
+    claims = isolation_claims(NAME, protocol.tables, expected, despite_lost_commits(expected), covered)
+    packages = (*PACKAGES, "galera-4", "socat")
+    return Database(
+        name=NAME,
+        protocol=protocol,
+        service=CommandService(daemons, packages, ("mariadbd", "socat"), downloads=downloads("mariadb", version)),
+        claims=[*claims, *replicas_agree(NAME, expected, covered)],
+        login=LOGIN,
         recovery_s=6,
+        membership=GaleraMembership(),
+        operator_commands=protocol.operator_commands(),
+        # A cluster that has lost its quorum may need an operator; see "Resetting the Quorum" in Galera's manual.
+        dropped_claims=(WORKS_AGAIN,),
+        claim_basis=terms.basis,
     )
 
 
@@ -252,11 +239,11 @@ class GaleraMembership:
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
         """Returns the members of the primary component, which is Galera's term for the group of nodes with a quorum."""
-        return await administration.read_members("galera", partial(_primary_component, cluster))
+        return await read_members("galera", partial(_primary_component, cluster))
 
     async def leave(self, cluster: Cluster, node: str) -> None:
         """Removes the node from the cluster. The node's server keeps running, but rejects queries."""
-        await administration.change_members("galera", _run(cluster, node, "SET GLOBAL wsrep_cluster_address = ''"))
+        await change_members("galera", _run(cluster, node, "SET GLOBAL wsrep_cluster_address = ''"))
 
     async def join(self, cluster: Cluster, node: str) -> None:
         """Restarts the node so that it rejoins the cluster. Galera can copy the full data to a node only at startup."""

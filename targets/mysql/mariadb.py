@@ -5,15 +5,15 @@ from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.contracts.system import CommandService, Daemon
+from splitbrain.targets.database import Database, at_least, downloads
 from splitbrain.targets.mysql.protocol import Mysql
 from splitbrain.targets.mysql.wire import DATABASE, USER, definite
 from splitbrain.targets.protocols import sql_products
-from splitbrain.targets.protocols.administration import at_least, downloads
 from splitbrain.targets.protocols.promise_rows import Trait
 from splitbrain.targets.sql import session, target
 from splitbrain.targets.sql.session import LEVELS, READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE, promises_of
 from splitbrain.targets.sql.statements import tables as sql_tables
-from splitbrain.targets.sql.target import Database, terms_of
+from splitbrain.targets.sql.target import ALONE, KnownSql, isolation_claims, terms_of
 
 NAME = "mariadb"
 
@@ -29,6 +29,8 @@ DIALECT = replace(  # clients connect directly, so the session keeps its level, 
 
 PACKAGES = ("mariadb-server-core", "mariadb-client-core")
 """The Debian packages of the server and of the tools that create the initial database."""
+
+LOGIN = {"user": USER, "password": "", "database": DATABASE}
 
 SNAPSHOTS = sql_products.INNODB_SNAPSHOTS
 """The name of a MariaDB setting. When it is on, a transaction cannot write rows that changed after its snapshot.
@@ -83,21 +85,19 @@ def mariadb(
     default = "on" if at_least(NAME, version, SNAPSHOTS_SINCE) else "off"
     terms = terms_of(sql_products.MARIADB, {SNAPSHOTS: default, **given})
     expected = _promises(chosen, terms.model(chosen), for_update=for_update)
+    after_crash = session.despite_lost_commits(expected) if terms.has(Trait.SHOWS_UNSYNCED) else expected
+    level = chosen.replace("-", " ")
+    protocol = KnownSql(port=PORT, connect=_PROTOCOL.open, dialect=DIALECT, tables=made, isolation=level)
     return Database(
         name=NAME,
+        protocol=protocol,
         service=CommandService(daemons, PACKAGES, ("mariadbd",), downloads=downloads(NAME, version)),
-        dialect=DIALECT,
-        tables=made,
-        isolation=chosen.replace("-", " "),
-        expected=expected,
-        after_crash=session.despite_lost_commits(expected) if terms.has(Trait.SHOWS_UNSYNCED) else None,
-        unsafe=terms.unsafe,
-        claim_basis=terms.basis,
-        connect=_PROTOCOL.open,
-        port=PORT,
-        user=USER,
-        database=DATABASE,
+        claims=isolation_claims(NAME, made, expected, after_crash, set(ALONE).difference(terms.unsafe)),
+        login=LOGIN,
+        recovery_s=2,
         nodes_needed=1,
+        operator_commands=protocol.operator_commands(),
+        claim_basis=terms.basis,
     )
 
 

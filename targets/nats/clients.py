@@ -169,17 +169,10 @@ def is_complete(group: Mapping[str, Any] | None) -> bool:
     )
 
 
-async def stream_group(line: Connection, *, create: int = 0) -> dict[str, Any] | None:
-    """Asks for the stream's leader and replicas, and closes the connection. Returns None on an error or a timeout.
-
-    If `create` is nonzero and the stream is missing, first creates the stream with `create` replicas.
-    """
-    stream = JetStream(line)
+async def stream_group(line: Connection) -> dict[str, Any] | None:
+    """Asks for the stream's leader and replicas, and closes the connection. Returns None on an error or a timeout."""
     try:
-        async with asyncio.timeout(ASK_S_MAX):
-            if create:
-                await stream.create(create)
-            return group_in(await stream.info(), line)
+        return group_in(await asyncio.wait_for(JetStream(line).info(), ASK_S_MAX), line)
     except TimeoutError, Unanswered:
         return None
     finally:

@@ -1,5 +1,6 @@
 """The protocol `nats`: its options and claims, the preparation of the servers, and what they report."""
 
+import asyncio
 import re
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -40,7 +41,15 @@ from splitbrain.targets.protocols.facts import (
     value_at,
     writing,
 )
-from splitbrain.targets.protocols.preparing import Doubt, Greeting, certificate_doubt, leftovers, no_tls_doubt, prepared
+from splitbrain.targets.protocols.preparing import (
+    ANSWER_S_MAX,
+    Doubt,
+    Greeting,
+    certificate_doubt,
+    leftovers,
+    no_tls_doubt,
+    prepared,
+)
 from splitbrain.targets.protocols.products import NATS, SYNC_ALWAYS
 from splitbrain.targets.protocols.promise_rows import UNREPORTED
 from splitbrain.targets.protocols.request_errors import NotSent, Refusal, Unanswered
@@ -160,7 +169,7 @@ class Nats:
         return CLIENTS[workload](dial, unique_name("c"), self._kept(servers), self._login, tls)
 
     def own_copies(self, workload: str, servers: Servers) -> Copies | None:
-        """Without `prepare`, as in the bundled target, each server has the name of its node."""
+        """Until `prepare` has asked the servers, each is assumed to have the name of its node."""
         names = self._names or {node: node for node in servers.nodes}
         access = self._security.access(servers)
         return copies_on(access, names, workload, self._login) if self._kept(servers) > 1 else None
@@ -234,8 +243,11 @@ async def _create(line: Connection, node: str, replicas: int, *, has_jetstream: 
     """Returns the stream's leader and replicas."""
     stream = JetStream(line)
     try:
-        await stream.create(replicas)
-        described = await stream.info()
+        async with asyncio.timeout(ANSWER_S_MAX):  # servers ignore requests until they have elected a leader
+            await stream.create(replicas)
+            described = await stream.info()
+    except TimeoutError:
+        raise NotSent(f"{node} gave no information on the stream within {ANSWER_S_MAX:g} s") from None
     except Refusal as refusal:
         if refusal.code in _ADVICE:
             raise Doubt(f"{node} said: {refusal}; {_ADVICE[int(refusal.code)]}") from None

@@ -2,30 +2,31 @@
 
 import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from contextlib import closing
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from socket import socket
-from typing import Any, ClassVar
+from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import duration, flag, integer
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Client
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import CommandService, Daemon
+from splitbrain.targets.database import Database, claim_of, downloads, replicas_agree
 from splitbrain.targets.postgresql.protocol import FLAVOR, Postgresql
 from splitbrain.targets.postgresql.wire import USER, Impatient, PostgresSession, definite
-from splitbrain.targets.protocols.administration import downloads
 from splitbrain.targets.protocols.promise_rows import REPLICATION
 from splitbrain.targets.protocols.replicas import LocalReads
 from splitbrain.targets.protocols.request_errors import NotSent
 from splitbrain.targets.protocols.sql_products import POSTGRESQL
 from splitbrain.targets.sql import target
 from splitbrain.targets.sql.access import Writers
-from splitbrain.targets.sql.session import READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE, Session, promises_of
+from splitbrain.targets.sql.session import READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE, Dial, Session, promises_of
+from splitbrain.targets.sql.statements import Tables
 from splitbrain.targets.sql.statements import tables as sql_tables
-from splitbrain.targets.sql.target import FAULTS, Database, terms_of
+from splitbrain.targets.sql.target import FAULTS, KnownSql, isolation_claims, loss_claims, terms_of
 
 # Replication options, and the server settings derived from them.
 
@@ -84,101 +85,46 @@ class Replication:
         )
 
 
-# The PostgreSQL target with standbys: primary lookup, readiness and routing of reads.
+# The clients' view of the standbys: primary lookup, readiness and routing of reads.
 
 FOLLOWING = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn >= pg_current_wal_lsn()"
 
 
-@dataclass(frozen=True)
-class Replicated(Database):
-    """The PostgreSQL target, with a primary on one node and standbys on all others."""
+@dataclass(kw_only=True)
+class _WithStandbys(KnownSql):
+    replication: Replication
 
-    replication: Replication = field(default_factory=Replication)
-    standalone: ClassVar[bool] = True
-
-    @property
-    def reuse_disks(self) -> bool:
-        """False with failover, because the first node would give up its role when it starts again."""
-        return not self.replication.failover
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees that PostgreSQL is expected to keep with these replication options.
-
-        If clients read from standbys, there are no claims. Otherwise, without failover, the guarantees of the isolation
-        level apply, and the standbys catch up.
-
-        With failover, synchronous replication guarantees only that no acknowledged commit is lost (see "Synchronous
-        Replication" in the manual). A client may read an unacknowledged commit that a failover later loses.
-        """
-        if self.replication.reads == LOCAL:
-            return []
-        if not self.replication.failover:
-            return [*super().claims, *self.agreement_claims(FAULTS)]
-        if self.replication.synchronous == NONE or "kill" in self.unsafe:  # commits do not wait for a standby
-            return []
-        covered = set(FAULTS).difference(self.unsafe)
-        return [Claim.of(f"{self.name}-set", "set-final", workload="set", nemeses=covered), *self.loss_claims(covered)]
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> Client:
-        """Returns a client for the workload. The client writes to the primary.
-
-        With the option `reads: local`, the client reads from `node`.
-        """
-        writer = super().client(workload, cluster, node)
-        if self.replication.reads != LOCAL or len(cluster.nodes) == 1:
+    def client(self, workload: str, servers: Servers, node: str) -> Client:
+        """Returns a client that writes to the primary. With the option `reads: local`, it reads from `node`."""
+        writer = super().client(workload, servers, node)
+        if self.replication.reads != LOCAL or len(servers.nodes) == 1:
             return writer
         level = self.isolation.replace("serializable", "repeatable read")  # the highest level that a standby supports
-        return LocalReads(writer, self.client_on(workload, partial(self.session, cluster, node), level))
+        return LocalReads(writer, self.reader(workload, servers, level, node))
 
-    async def primary(self, cluster: Cluster, node: str) -> Session:
-        """Connects to the primary, trying `node` first. Raises `Unanswered`."""
-        if not self._moves(cluster):
-            return await super().primary(cluster, node)
-        return await self._writers(cluster).session((node, *cluster.nodes))
+    async def primary(self, servers: Servers, node: str) -> Session:
+        writers = self._writers(servers)
+        return await (writers.session((node, *servers.nodes)) if writers else super().primary(servers, node))
 
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the node that accepts writes. Without failover, this is the first node."""
-        if not self._moves(cluster):
-            return cluster.nodes[:1]
-        return await self._writers(cluster).among(cluster.nodes)
+    async def primaries(self, servers: Servers) -> Sequence[str]:
+        writers = self._writers(servers)
+        return await (writers.among(servers.nodes) if writers else super().primaries(servers))
 
-    def _moves(self, cluster: Cluster) -> bool:
-        return self.replication.failover and len(cluster.nodes) > 1
+    async def check_replicas(self, servers: Servers) -> None:
+        if standbys := len(servers.nodes) - 1:
+            with closing(await self.primary(servers, servers.nodes[0])) as session:
+                if (await session.run(FOLLOWING)).rows != [[str(standbys)]]:
+                    raise NotSent("the standbys have not caught up with the primary")
 
-    def _writers(self, cluster: Cluster) -> Writers:
-        return Writers(partial(self.session, cluster), FLAVOR.writer_test)
-
-    async def _create_tables(self, cluster: Cluster) -> None:
-        """Waits for the standbys to catch up, creates the tables, and waits for the standbys again.
-
-        The first wait is necessary because a synchronous commit blocks until standbys confirm it.
-        """
-        await self._followed(cluster)
-        await super()._create_tables(cluster)
-        await self._followed(cluster)
-
-    async def _followed(self, cluster: Cluster) -> None:
-        """Raises `NotSent` unless all standbys have caught up with the primary.
-
-        Raises another `Unanswered` error if the primary cannot be queried.
-        """
-        if len(cluster.nodes) == 1:
-            return
-        session = await self.primary(cluster, cluster.nodes[0])
-        try:
-            found = await session.run(FOLLOWING)
-        finally:
-            session.close()
-        if found.rows != [[str(len(cluster.nodes) - 1)]]:
-            raise NotSent("the standbys have not caught up with the primary")
+    def _writers(self, servers: Servers) -> Writers | None:
+        """Returns the search for the primary, or None if it is always the first node."""
+        can_move = self.replication.failover and len(servers.nodes) > 1
+        return Writers(partial(self.session, servers), FLAVOR.writer_test) if can_move else None
 
 
 # The PostgreSQL target, with its options and the guarantees of each isolation level.
 
 NAME = "postgresql"
-
-Dial = Callable[[], Awaitable[socket]]
 
 _PROTOCOL = Postgresql()
 
@@ -212,7 +158,7 @@ def postgresql(
     patience: float | str | None = None,
     settings: Mapping[str, Any] | None = None,
     version: str | None = None,
-) -> Replicated:
+) -> Database:
     """PostgreSQL: a relational database with serializable transactions, on a primary with streaming standbys.
 
     Args:
@@ -251,21 +197,44 @@ def postgresql(
     def daemons(node: str, addresses: Mapping[str, str], data: str) -> Sequence[Daemon]:
         return [server_daemon(node, addresses, replication, given)]
 
-    return Replicated(
-        name=NAME,
-        service=CommandService(daemons, ("postgresql",), (_program(),), downloads=downloads("postgresql", version)),
+    protocol = _WithStandbys(
+        port=PORT,
+        connect=_PROTOCOL.open if patience is None else _impatient(patience),
         dialect=DIALECT,
         tables=made,
         isolation=chosen.replace("-", " "),
-        expected=promises_of(terms.model(chosen)),
-        unsafe=terms.unsafe,
-        claim_basis=terms.basis,
-        connect=_PROTOCOL.open if patience is None else _impatient(patience),
-        port=PORT,
-        user=USER,
-        database=USER,
         replication=replication,
     )
+    return Database(
+        name=NAME,
+        protocol=protocol,
+        service=CommandService(daemons, ("postgresql",), (_program(),), downloads=downloads(NAME, version)),
+        claims=_claims(replication, made, promises_of(terms.model(chosen)), set(FAULTS).difference(terms.unsafe)),
+        login={"user": USER, "password": "", "database": USER},
+        recovery_s=2,
+        standalone=True,
+        reuse_disks=not replication.failover,  # the first node would give up its role when it starts again
+        operator_commands=protocol.operator_commands(),
+        claim_basis=terms.basis,
+    )
+
+
+def _claims(replication: Replication, tables: Tables, expected: Mapping[str, Any], covered: set[str]) -> list[Claim]:
+    """Returns the guarantees that PostgreSQL is expected to keep with these replication options.
+
+    If clients read from standbys, there are no claims. Otherwise, without failover, the guarantees of the isolation
+    level apply, and the standbys catch up.
+
+    With failover, synchronous replication guarantees only that no acknowledged commit is lost (see "Synchronous
+    Replication" in the manual). A client may read an unacknowledged commit that a failover later loses.
+    """
+    if replication.reads == LOCAL:
+        return []
+    if not replication.failover:
+        return [*isolation_claims(NAME, tables, expected, expected, covered), *replicas_agree(NAME, expected, covered)]
+    if replication.synchronous == NONE or "kill" not in covered:  # commits do not wait for a standby
+        return []
+    return [claim_of(NAME, "set", "set-final", covered), *loss_claims(NAME, tables, expected, covered)]
 
 
 def _impatient(patience: float | str) -> Callable[[Dial], Awaitable[Session]]:

@@ -13,10 +13,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import lru_cache, partial
 
-from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.service_settings import ServiceSettings, is_variable
-from splitbrain.harness.contracts.system import System
 from splitbrain.targets.protocols.connections import Dial, Encrypted, Tls
 from splitbrain.targets.protocols.request_errors import Malformed, NotSent, Unanswered, plain
 
@@ -243,15 +241,10 @@ def _salted(hash_name: str, password: bytes, salt: bytes, iterations: int) -> by
     return hashlib.pbkdf2_hmac(hash_name, password, salt, iterations)
 
 
-# The nodes behind the addresses that servers announce, and the nodes of a bundled target.
+# The nodes behind the addresses that servers announce.
 
 Address = tuple[str, int]
 """A node and one of its ports."""
-
-
-def equal_servers(cluster: Cluster, port: int) -> Access:
-    """Returns the servers of a system in which every node serves clients on the same port."""
-    return Access(cluster, System.of_equals(cluster.nodes), lambda _: port)
 
 
 def announced_node(servers: Servers, host: str, port: int) -> Address | None:

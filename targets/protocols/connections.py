@@ -1,4 +1,4 @@
-"""Connections to real servers: the base classes of protocol clients, TLS, and polling for readiness."""
+"""Connections to real servers: the base classes of protocol clients, and TLS."""
 
 import asyncio
 import os
@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, Self
 
-from splitbrain.harness.basics.errors import NodeError, UsageError
-from splitbrain.targets.protocols.request_errors import LOST, Broken, Malformed, NotSent, Refusal, Unanswered, plain
+from splitbrain.harness.basics.errors import UsageError
+from splitbrain.targets.protocols.request_errors import LOST, Broken, Malformed, NotSent, Refusal, plain
 
 # Base classes for the connections of protocol clients. A connection closes if a response is not read completely.
 
@@ -297,27 +297,5 @@ def _piped(text: str) -> Iterator[str]:
         os.close(source)
 
 
-# Readiness polling for real systems.
-
-READY_S_MAX = 120.0
 TRY_S_MAX = 20.0
-POLL_S = 0.1
-
-
-async def until_ready(system: str, attempt: Callable[[], Awaitable[object]]) -> None:
-    """Calls `attempt` until it succeeds. Retries after an `Unanswered` error or a timeout.
-
-    After `READY_S_MAX` seconds, raises `NodeError` with the last error message.
-    """
-    clock = asyncio.get_running_loop().time
-    end_s, why = clock() + READY_S_MAX, ""
-    while clock() < end_s:
-        try:
-            async with asyncio.timeout(TRY_S_MAX):
-                await attempt()
-        except (Unanswered, TimeoutError) as problem:
-            why = str(problem) or f"no response within {TRY_S_MAX:g} s"
-            await asyncio.sleep(POLL_S)
-        else:
-            return
-    raise NodeError(f"{system} did not become ready within {READY_S_MAX:g} s: {why}")
+"""The time limit for one attempt to use servers before the load."""

@@ -20,13 +20,14 @@ from functools import partial
 from socket import socket
 from typing import Any
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName
-from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
+from splitbrain.harness.contracts.system import CommandService
 from splitbrain.harness.history.operation import Operation
-from splitbrain.targets.protocols import administration
+from splitbrain.targets.database import Database, change_members, claim_of, read_members, replicas_agree
 from splitbrain.targets.protocols.connections import OnDemand, open_streams
+from splitbrain.targets.protocols.preparing import until_ready
 from splitbrain.targets.protocols.request_errors import (
     LOST,
     Broken,
@@ -40,12 +41,11 @@ from splitbrain.targets.protocols.request_errors import (
 )
 
 PORT = 8000
-WORKLOADS = ("register", "set")
 
-READY_S_MAX = 60.0
+_PROMISED = {"register": "linearizable", "set": {"set-full": {"linearizable": True}}}
+
 ASK_S_MAX = 1.0
 ANSWER_S_MAX = 5.0
-POLL_S = 0.1
 LINE_BYTES_MAX = 16 << 20
 
 
@@ -115,37 +115,43 @@ class KeyClient:
         self._line.drop()
 
 
-def client(workload: str, cluster: Cluster, node: str, *, system: str, definite: Collection[str]) -> KeyClient:
-    if workload not in WORKLOADS:
-        raise UnknownName(f"{system} has no client for workload {workload!r}; supported: {', '.join(WORKLOADS)}")
-    return KeyClient(workload, partial(cluster.dial, node, PORT), system, definite)
+@dataclass
+class _Protocol(WireProtocol):
+    system: str
+    definite: Collection[str]
+    port = PORT
+    workloads = tuple(_PROMISED)
+
+    def client(self, workload: str, servers: Servers, node: str) -> KeyClient:
+        return KeyClient(workload, partial(servers.dial, node), self.system, self.definite)
+
+    async def prepare(self, workload: str, servers: Servers) -> None:
+        """Waits until every node has served a read."""
+        reads = (partial(_demand, servers.cluster, node, "read", "ready") for node in servers.nodes)
+        await until_ready(self.system, servers, *reads)
+
+    async def primaries(self, servers: Servers) -> Sequence[str]:
+        return await primaries(servers.cluster)
 
 
-def claims(system: str, nemeses: Collection[str]) -> Sequence[Claim]:
-    """Returns the guarantees of a Raft-based store: operations are linearizable, and replicas agree.
+def raft_library(name: str, service: CommandService, *, faults: Collection[str], definite: Collection[str]) -> Database:
+    """Returns the target of a library. Despite `faults`, operations are linearizable, and replicas agree.
 
-    The claims cover the faults in `nemeses`.
+    `definite` lists the error codes that guarantee that a request had no effect.
     """
-    checks = {"register": "linearizable", "set": {"set-full": {"linearizable": True}}}
-    return [
-        claim
-        for workload, check in checks.items()
-        for claim in (
-            Claim.of(f"{system}-{workload}", check, workload=workload, nemeses=nemeses),
-            Claim.of(f"{system}-{workload}-replicas", "replicas-agree", workload=workload, nemeses=nemeses),
-        )
-    ]
-
-
-async def ready(cluster: Cluster, system: str) -> None:
-    """Waits until every node has served a read. Raises `NodeError`."""
-    try:
-        async with asyncio.timeout(READY_S_MAX):
-            await asyncio.gather(*(_answers(cluster, node) for node in cluster.nodes))
-    except TimeoutError:
-        raise NodeError(
-            f"{system} did not become ready: not every node answered a read within {READY_S_MAX:g} s"
-        ) from None
+    claims = []
+    for workload, expect in _PROMISED.items():
+        claims += [claim_of(name, workload, expect, faults), *replicas_agree(name, [workload], faults)]
+    return Database(
+        name=name,
+        protocol=_Protocol(name, definite),
+        service=service,
+        claims=claims,
+        recovery_s=2,
+        is_database=False,
+        membership=LineMembership(name, definite),
+        replica=_replica,
+    )
 
 
 async def primaries(cluster: Cluster) -> Sequence[str]:
@@ -155,7 +161,7 @@ async def primaries(cluster: Cluster) -> Sequence[str]:
     return [node for node, term in terms.items() if term == max(terms.values())]
 
 
-async def replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
+async def _replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
     """Returns the node's local state, or None if the node does not respond."""
     answer = await _request(cluster, node, "copy", seconds=ANSWER_S_MAX)
     try:
@@ -165,22 +171,19 @@ async def replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
     return {key: json.dumps(value) for key, value in state.items()} if isinstance(state, dict) else None
 
 
-async def _answers(cluster: Cluster, node: str) -> None:
-    for _ in range(round(READY_S_MAX / POLL_S)):
-        if await _request(cluster, node, "read", "ready", seconds=ANSWER_S_MAX) is not None:
-            return
-        await asyncio.sleep(POLL_S)
-    raise TimeoutError
-
-
 async def _request(cluster: Cluster, node: str, *words: str, seconds: float = ASK_S_MAX) -> str | None:
-    """Sends a request on a new connection. Returns the response, or None on an error or a timeout."""
-    line = Line(partial(cluster.dial, node, PORT))
+    """Like `_demand`, but returns None on an error or a timeout."""
     try:
-        async with asyncio.timeout(seconds):
-            return (await line.ask(*words))[1]
+        return await asyncio.wait_for(_demand(cluster, node, *words), seconds)
     except TimeoutError, Unanswered:
         return None
+
+
+async def _demand(cluster: Cluster, node: str, *words: str) -> str:
+    """Sends a request on a new connection, and returns the response. Raises `Unanswered`."""
+    line = Line(partial(cluster.dial, node, PORT))
+    try:
+        return (await line.ask(*words))[1]
     finally:
         line.drop()
 
@@ -194,8 +197,7 @@ def _elements(text: str) -> list[int]:
     return sorted(element for element in found if element is not None)
 
 
-# Membership changes over the line protocol of `splitbrain.targets.protocols.line_protocol`. These requests go to the
-# leader:
+# Membership changes. These requests go to the leader:
 #
 # members             ok NODE NODE ...
 # remove NODE         ok
@@ -204,32 +206,25 @@ def _elements(text: str) -> list[int]:
 
 @dataclass(frozen=True, slots=True)
 class LineMembership:
-    """Membership changes over the line protocol of `splitbrain.targets.protocols.line_protocol`.
-
-    `definite` lists the error codes after which the membership is known to be unchanged.
-    """
+    """`definite` lists the error codes after which the membership is known to be unchanged."""
 
     system: str
     definite: Collection[str]
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        return (await administration.read_members(self.system, partial(_ask, cluster, "members"))).split()
+        return (await read_members(self.system, partial(_ask, cluster, "members"))).split()
 
     async def leave(self, cluster: Cluster, node: str) -> None:
         """Removes the node from the membership. The node keeps running and keeps its data."""
-        await administration.change_members(self.system, _ask(cluster, "remove", node), self.definite)
+        await change_members(self.system, _ask(cluster, "remove", node), self.definite)
 
     async def join(self, cluster: Cluster, node: str) -> None:
         """Adds the node as a voter."""
-        await administration.change_members(self.system, _ask(cluster, "admit", node), self.definite)
+        await change_members(self.system, _ask(cluster, "admit", node), self.definite)
 
 
 async def _ask(cluster: Cluster, *words: str) -> str:
     leaders = await primaries(cluster)
     if not leaders:
         raise NotSent("no node reports being the leader")
-    line = Line(partial(cluster.dial, leaders[0], PORT))
-    try:
-        return (await line.ask(*words))[1]
-    finally:
-        line.drop()
+    return await _demand(cluster, leaders[0], *words)

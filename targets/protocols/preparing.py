@@ -8,11 +8,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from splitbrain.harness.basics.errors import NodeError, UsageError
+from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.targets.protocols.access import Access, LoginDemanded, LoginRefused, Security, TlsStart
 from splitbrain.targets.protocols.connections import (
-    POLL_S,
     TRY_S_MAX,
     Dial,
     Encrypted,
@@ -110,6 +111,8 @@ def _client_hello() -> bytes:
     return outgoing.read()
 
 
+POLL_S = 0.1
+
 DOUBT_S = 3.0
 """The time after which a symptom that starting servers also show is taken seriously."""
 
@@ -159,12 +162,20 @@ async def prepared[Result](
     security = servers.security
     usual_start = TlsStart.AFTER_GREETING if greeting.tls_notice else TlsStart.AT_ONCE
     security.tls_start = usual_start if security.tls.wanted else TlsStart.NEVER
+    checks = [_Listener(protocol, servers, node, greeting).check for node in servers.nodes]
+    result: Result = await until_ready(protocol, servers, *checks, partial(_entering, protocol, security, attempt))
+    return result
+
+
+async def until_ready(protocol: str, servers: Servers, *attempts: Callable[[], Awaitable[Any]]) -> Any:
+    """Repeats one attempt after another until it does not raise `Unanswered`, and returns the result of the last.
+
+    Raises `UsageError` if a `Doubt` lasts, and `NodeError` on timeout.
+    """
     limit_s = _WAITING_SHARE * servers.system.ready_timeout_s
     end_s = asyncio.get_running_loop().time() + limit_s
     try:
-        for node in servers.nodes:
-            await _repeat(_Listener(protocol, servers, node, greeting).check, end_s)
-        return await _repeat(partial(_entering, protocol, security, attempt), end_s)
+        return [await _repeat(attempt, end_s) for attempt in attempts][-1]
     except (Doubt, Untrusted) as doubt:
         raise UsageError(f"{protocol}: {doubt}") from None
     except Unanswered as problem:

@@ -1,22 +1,17 @@
 """The bundled target `pysyncobj`: its options, claims and error codes."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import replace
 from pathlib import Path
-from typing import ClassVar
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import integer
-from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Endpoint
-from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Membership, Trial
+from splitbrain.targets.database import Database, downloads
 from splitbrain.targets.protocols import line_protocol
-from splitbrain.targets.protocols.administration import downloads
-from splitbrain.targets.protocols.line_protocol import LineMembership
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "membership")
+"""Power losses are missing, because PySyncObj does not sync its journal to disk."""
 
 SERVER = Path(__file__).with_name("server.py")
 
@@ -28,45 +23,9 @@ guarantee. After a leader change, the new leader may still commit the command.
 """
 
 
-@dataclass(frozen=True, slots=True)
-class PySyncObj:
-    service: CommandService
-    name: str = "pysyncobj"
-    workloads: Sequence[str] = line_protocol.WORKLOADS
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 2
-    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 50},)
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees of Raft. They do not cover power loss, because PySyncObj does not sync its journal to disk."""
-        return line_protocol.claims(self.name, FAULTS)
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(line_protocol.PORT)
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> line_protocol.KeyClient:
-        return line_protocol.client(workload, cluster, node, system=self.name, definite=DEFINITE)
-
-    async def ready(self, cluster: Cluster) -> None:
-        await line_protocol.ready(cluster, self.name)
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the nodes that report being the leader.
-
-        If several do, returns only the nodes with the highest term.
-        """
-        return await line_protocol.primaries(cluster)
-
-    async def replica(self, cluster: Cluster, node: str) -> Mapping[str, str] | None:
-        return await line_protocol.replica(cluster, node)
-
-
 def pysyncobj(
     *, python: str = "python3", snapshot_count: int = 5000, state_kb: int = 0, version: str | None = None
-) -> PySyncObj:
+) -> Database:
     """PySyncObj: Python objects replicated by Raft, wrapped in a key-value server.
 
     Args:
@@ -85,9 +44,7 @@ def pysyncobj(
         argv = (python, str(SERVER), addresses[node], nodes, data, str(entries), str(kilobytes))
         return [Daemon("pysyncobj", argv, line_protocol.PORT)]
 
-    return PySyncObj(
-        CommandService(
-            daemons, ("python3-pysyncobj",), (python,), files=(str(SERVER),), downloads=downloads("pysyncobj", version)
-        ),
-        membership=LineMembership("pysyncobj", DEFINITE),
-    )
+    release = downloads("pysyncobj", version)
+    service = CommandService(daemons, ("python3-pysyncobj",), (python,), files=(str(SERVER),), downloads=release)
+    library = line_protocol.raft_library("pysyncobj", service, faults=FAULTS, definite=DEFINITE)
+    return replace(library, variants=({"snapshot_count": 50},))

@@ -253,7 +253,7 @@ class Amqp:
         return self._terms.basis
 
     def meet(self, workload: Workload) -> None:
-        self._queues = queues_of(self.name, workload)
+        self._queues = integer(self.name, "keys", getattr(workload, "keys", 1), min=1, max=QUEUES_MAX)
 
     async def probe(self, servers: Servers) -> Mapping[str, Any]:
         await self.prepare("queue", servers)
@@ -278,8 +278,3 @@ class Amqp:
 
 def _options(environment: Mapping[str, str], variables: Mapping[str, str]) -> dict[str, str]:
     return {option: environment[name] for option, name in variables.items() if environment.get(name)}
-
-
-def queues_of(owner: str, workload: Workload) -> int:
-    """Returns the number of queues that a workload uses. Raises `UsageError` if there are too many."""
-    return integer(owner, "keys", getattr(workload, "keys", 1), min=1, max=QUEUES_MAX)

@@ -3,109 +3,51 @@
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
 from functools import partial
 from string import Template
 
-from splitbrain.harness.basics.errors import UnknownName, Unsupported
+from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.basics.options import choices, integer
-from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Endpoint
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Membership, Trial
-from splitbrain.harness.contracts.workload import Workload
+from splitbrain.targets.database import Database, at_least, claim_of, downloads
 from splitbrain.targets.protocols import line_protocol
-from splitbrain.targets.protocols.access import equal_servers
-from splitbrain.targets.protocols.administration import at_least, downloads
-from splitbrain.targets.protocols.connections import until_ready
 from splitbrain.targets.protocols.line_protocol import PORT, LineMembership
-from splitbrain.targets.rabbitmq.protocol import Amqp, QueueClient, queue_name, queues_of, quorum_queue
+from splitbrain.targets.protocols.preparing import until_ready
+from splitbrain.targets.rabbitmq.protocol import AT_LEAST_ONCE, FAULTS, Amqp, queue_name
 from splitbrain.targets.rabbitmq.wire import Channel
 
-# The RabbitMQ target, with its options, claims and readiness check.
-
 NAME = "rabbitmq"
+
+LATE_PEERS = "timeout_waiting_for_"
+"""The log of a node that exits during its start, because it cannot reach its peers in time."""
 
 
 class _Protocol(Amqp):
     name = NAME
     prefix = ""  # the brokers have no other queues
 
+    def __init__(self, *, mirrored: bool, partitions: str) -> None:
+        super().__init__(queues="classic" if mirrored else "quorum")
+        self._mirrored = mirrored
+        self._partitions = partitions
 
-@dataclass(slots=True)
-class RabbitMQ:
-    """The RabbitMQ target, created by `rabbitmq`. `queues` is the number of queues that the workload uses."""
+    async def prepare(self, workload: str, servers: Servers) -> None:
+        await until_ready(NAME, servers, *(partial(self._check_broker, servers, node) for node in servers.nodes))
+        await super().prepare(workload, servers)
 
-    service: CommandService
-    mirrored: bool
-    queues: int = 1
-    name: str = NAME
-    workloads: Sequence[str] = ("queue",)
-    large_values = ("queue",)
-    is_database = True
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 10
-    partitions: str = "ignore"
-    expected_exits: Sequence[str] = ("timeout_waiting_for_",)
-    """Log patterns that mark an exit as expected.
-
-    During startup, a node exits if it cannot reach its peers in time.
-    """
-    _protocol: _Protocol = field(default_factory=_Protocol, init=False, repr=False, compare=False)
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The claim that confirmed messages are delivered at least once.
-
-        For mirrored queues, the claim applies only to runs without faults.
-        """
-        [claim] = self._protocol.claims
-        nemeses = () if self.mirrored else claim["nemeses"]
-        return (Claim.of("rabbitmq-queue", claim["expect"], workload="queue", nemeses=nemeses),)
-
-    def meet(self, workload: Workload) -> None:
-        self.queues = queues_of(NAME, workload)
-        self._protocol.meet(workload)
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(CLIENT_PORT, user="guest", password="guest")
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> QueueClient:
-        if workload not in self.workloads:
-            raise UnknownName(f"rabbitmq has no client for workload {workload!r}; supported: queue")
-        return self._protocol.client(workload, equal_servers(cluster, CLIENT_PORT), node)
-
-    async def ready(self, cluster: Cluster) -> None:
-        """Waits until all nodes are up, creates the queues, and waits until every node can find the queues.
-
-        Creating the queues after all nodes are up gives every node a replica.
-        """
-        await until_ready(NAME, partial(self._declare, cluster))
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
+    async def primaries(self, servers: Servers) -> Sequence[str]:
         """Returns the leader of the first quorum queue. Other queues may have other leaders."""
-        return await line_protocol.primaries(cluster)
+        return await line_protocol.primaries(servers.cluster)
 
-    async def _declare(self, cluster: Cluster) -> None:
-        nodes = cluster.nodes
-        for node in nodes:
-            with closing(await _channel(cluster, node)) as channel:
-                _check_release(channel.version, mirrored=self.mirrored, partitions=self.partitions)
-        quorum = quorum_queue(len(nodes))
-        for key in range(self.queues):
-            with closing(await _channel(cluster, nodes[key % len(nodes)])) as leader:
-                await leader.declare(queue_name(key), {} if self.mirrored else quorum)
-        for node in nodes:
-            with closing(await _channel(cluster, node)) as channel:
-                await channel.look_up(queue_name(self.queues - 1))
+    async def _check_broker(self, servers: Servers, node: str) -> None:
+        with closing(await Channel.open(partial(servers.dial, node))) as channel:
+            _check_release(channel.version, mirrored=self._mirrored, partitions=self._partitions)
 
 
 def rabbitmq(
     *, queues: str = "quorum", partitions: str = "ignore", tick_s: int = 4, version: str | None = None
-) -> RabbitMQ:
+) -> Database:
     """RabbitMQ: a message broker whose queues are replicated to all nodes, version 3.10 or later.
 
     Args:
@@ -124,11 +66,15 @@ def rabbitmq(
         return node_daemons(node, addresses, data, settings, mirrored=mirrored)
 
     programs = ("rabbitmq-server", "epmd")
-    return RabbitMQ(
-        CommandService(daemons, ("rabbitmq-server",), programs, downloads=downloads(NAME, version)),
-        mirrored,
+    return Database(
+        name=NAME,
+        protocol=_Protocol(mirrored=mirrored, partitions=handling),
+        service=CommandService(daemons, ("rabbitmq-server",), programs, downloads=downloads(NAME, version)),
+        claims=[claim_of(NAME, "queue", AT_LEAST_ONCE, () if mirrored else FAULTS)],
+        login={"user": "guest", "password": "guest"},
+        recovery_s=10,
         membership=None if mirrored else LineMembership(NAME, ()),
-        partitions=handling,
+        expected_exits=(LATE_PEERS,),
     )
 
 
@@ -141,10 +87,6 @@ def _check_release(version: str | None, *, mirrored: bool, partitions: str) -> N
         raise Unsupported(f"rabbitmq {version} has no mirrored queues; use `queues: quorum` or a version before 4")
     if partitions != "ignore" and at_least(NAME, version, (4, 3)):
         raise Unsupported(f"rabbitmq {version} ignores `partitions: {partitions}`; omit it or use a version before 4.3")
-
-
-async def _channel(cluster: Cluster, node: str) -> Channel:
-    return await Channel.open(partial(cluster.dial, node, CLIENT_PORT))
 
 
 # Startup of a RabbitMQ node, which runs the Erlang port mapper and the broker.

@@ -86,7 +86,7 @@ class Fixed:
             line.close()
 
 
-class Following[Address: Endpoint | str]:
+class Following:
     """The route to a primary that moves.
 
     Like an application, it calls `find` again every second, and after any error that suggests a new primary. `connect`
@@ -95,8 +95,8 @@ class Following[Address: Endpoint | str]:
 
     def __init__(
         self,
-        find: Callable[[], Awaitable[Address]],
-        connect: Callable[[Address], Awaitable[Line]],
+        find: Callable[[], Awaitable[Endpoint]],
+        connect: Callable[[Endpoint], Awaitable[Line]],
         *,
         is_direct: bool = True,
     ) -> None:
@@ -104,12 +104,12 @@ class Following[Address: Endpoint | str]:
         self._find = find
         self._connect = connect
         self._line: Line | None = None
-        self._primary: Address | None = None
+        self._primary: Endpoint | None = None
         self._found_at = 0.0
 
     @property
     def server(self) -> str | None:
-        return self._primary.node if isinstance(self._primary, Endpoint) else self._primary
+        return self._primary.node if self._primary else None
 
     async def channel(self, key: str | None) -> Line:
         now = asyncio.get_running_loop().time()
@@ -140,7 +140,7 @@ class Following[Address: Endpoint | str]:
             line.close()
 
 
-class BySentinels(Following[Endpoint]):
+class BySentinels(Following):
     """The route to the primary that the first of `sentinels` knows. If it knows none that works, the next is asked.
 
     Like an application, it keeps an open connection while no sentinel leads to a primary. It never asks a server,
@@ -148,7 +148,7 @@ class BySentinels(Following[Endpoint]):
     """
 
     def __init__(self, access: Access, sentinels: Sequence[Endpoint], command: RoleCommand) -> None:
-        super().__init__(self._named_or_connected, partial(_open_primary, access, command), is_direct=False)
+        super().__init__(self._named_or_connected, partial(open_primary, access, command), is_direct=False)
         self._ask = partial(first_answer, sentinels, partial(primary_behind, access, command))
 
     async def _named_or_connected(self) -> Endpoint:
@@ -160,13 +160,13 @@ class BySentinels(Following[Endpoint]):
         return self._primary
 
 
-def to_primary(access: Access, node: str, command: RoleCommand) -> Following[Endpoint]:
+def to_primary(access: Access, node: str, command: RoleCommand) -> Following:
     """Returns the route to the primary that `node` knows. If it knows none that works, the other nodes are asked.
 
     The route is not direct, because a proxy reports the role of the server behind it.
     """
     find = partial(first_answer, access.beginning_with(node), partial(primary_behind, access, command))
-    return Following(find, partial(_open_primary, access, command), is_direct=False)
+    return Following(find, partial(open_primary, access, command), is_direct=False)
 
 
 async def primary_behind(access: Access, command: RoleCommand, endpoint: Endpoint) -> Endpoint:
@@ -182,7 +182,7 @@ async def primary_behind(access: Access, command: RoleCommand, endpoint: Endpoin
     raise NotSent(f"{endpoint.node} is a {role.kind}, and leads to no primary")
 
 
-async def _open_primary(access: Access, command: RoleCommand, endpoint: Endpoint) -> Line:
+async def open_primary(access: Access, command: RoleCommand, endpoint: Endpoint) -> Line:
     line = await access.open(endpoint)
     try:
         if (await role_of(line, command)).kind != "primary":

@@ -7,22 +7,25 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName, UsageError
+from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, duration, integer
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Client, Endpoint
+from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Copies, Membership, OperatorCommand, Trial
-from splitbrain.targets.protocols.administration import downloads, operator_command
+from splitbrain.harness.contracts.target import Copies
+from splitbrain.targets.database import Database, downloads, numbered_port, operator_command
+from splitbrain.targets.protocols.preparing import until_ready
 from splitbrain.targets.protocols.replicas import LocalReads, on_each
-from splitbrain.targets.protocols.request_errors import Malformed, NotSent, Unanswered
+from splitbrain.targets.protocols.request_errors import NotSent
+from splitbrain.targets.redis import survey
 from splitbrain.targets.redis.clients import CLIENTS
-from splitbrain.targets.redis.routes import Fixed, Following, Route
-from splitbrain.targets.redis.survey import READABLE
-from splitbrain.targets.redis.wire import Dialect, ErrorReply, Line, Reply
+from splitbrain.targets.redis.routes import Fixed, Following, open_primary
+from splitbrain.targets.redis.survey import PORT, READABLE, Deployment
+from splitbrain.targets.redis.wire import Access, Dialect, Endpoint, ErrorReply, Line, Reply, info_fields, pairs, text
 
-# The Redis Sentinel target, with its options, claims, readiness check and primary lookup.
+NAME = "redis"
 
 TILTING = ("pause", "clock")
 FAULTS = ("partition", "kill", "packet", *TILTING)
@@ -42,93 +45,6 @@ Sentinels take up to 10 s to poll the roles of all servers, and 8 s to demote a 
 
 SYNCS = ("always", "everysec")
 
-READY_S_MAX = 60.0
-ASK_S_MAX = 1.0
-POLL_S = 0.1
-
-
-@dataclass(frozen=True, slots=True)
-class Redis:
-    service: CommandService
-    lock_ms: int
-    settles_s: int = 30
-    copies: int = 0
-    name: str = "redis"
-    workloads: Sequence[str] = tuple(CLIENTS)
-    large_values = ("register", "set")
-    is_database = True
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 2
-    reads: str = "primary"
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The claims that replicas converge after faults heal.
-
-        Convergence may take longer after pause and clock faults, because sentinels then suspend failovers (see
-        `TILT_S`). Redis guarantees nothing more, because replication is asynchronous and a failover loses unreplicated
-        writes.
-        """
-        calm = [fault for fault in FAULTS if fault not in TILTING]
-        return (
-            _converges("redis-converges", self.settles_s + TILT_S, FAULTS),
-            _converges("redis-converges-soon", self.settles_s, calm),
-        )
-
-    @property
-    def operator_commands(self) -> Mapping[str, OperatorCommand]:
-        """The commands that rewrite the append-only file, save a snapshot, and force a failover."""
-        return {
-            "rewrite-aof": operator_command(REWRITE_JOB.run),
-            "snapshot": operator_command(SNAPSHOT_JOB.run),
-            "failover": operator_command(_fail_over),
-        }
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(server_port(nodes, node))
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> Client:
-        """Returns a client for the workload. The client asks the sentinel on `node` which server is primary."""
-        if workload not in CLIENTS:
-            raise UnknownName(f"redis has no client for workload {workload!r}; supported: {', '.join(CLIENTS)}")
-        dialect = own_dialect(self.lock_ms, self.copies)
-        writer = CLIENTS[workload](through_sentinel(cluster, node), dialect)
-        if self.reads != "local":
-            return writer
-        return LocalReads(writer, CLIENTS[workload](to_own_server(cluster, node), dialect))
-
-    def own_copies(self, workload: str, cluster: Cluster) -> Copies | None:
-        def reader(node: str) -> Client:
-            return CLIENTS[workload](to_own_server(cluster, node), own_dialect(self.lock_ms, 0))
-
-        return on_each(cluster.nodes, reader) if workload in READABLE else None
-
-    async def ready(self, cluster: Cluster) -> None:
-        """Waits until every sentinel has discovered all replicas and sentinels, and reports a working primary."""
-        try:
-            async with asyncio.timeout(READY_S_MAX):
-                await asyncio.gather(*(_knows_all(cluster, node) for node in cluster.nodes))
-        except TimeoutError:
-            raise NodeError(
-                f"redis did not become ready: sentinels did not find each other and a primary within {READY_S_MAX:g} s"
-            ) from None
-
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the nodes whose server reports being primary.
-
-        If several servers do, the sentinel with the newest configuration selects one of them. A partitioned primary is
-        therefore returned until some sentinel reports a newer primary.
-        """
-        servers = await asyncio.gather(*(_role(cluster, node) for node in cluster.nodes))
-        claimants = [node for node, one in zip(cluster.nodes, servers, strict=True) if one == "master"]
-        if len(claimants) < 2:
-            return claimants
-        latest = [one for one in await asyncio.gather(*(_latest(cluster, node) for node in cluster.nodes)) if one]
-        _, chosen = max(latest, default=(0, ""))
-        return [chosen] if chosen in claimants else claimants
-
 
 def redis(
     *,
@@ -140,7 +56,7 @@ def redis(
     sync: str = "always",
     reads: str = "primary",
     version: str | None = None,
-) -> Redis:
+) -> Database:
     """Redis 7 with Sentinel: a primary with asynchronous replicas and automatic failover.
 
     Args:
@@ -170,154 +86,90 @@ def redis(
             sentinel_daemon(node, addresses, data, down_after_ms=down_after_ms, failover_timeout_ms=failover_ms),
         )
 
-    service = CommandService(
-        daemons,
-        ("redis-server", "redis-sentinel"),
-        ("redis-server", "redis-sentinel"),
-        downloads=downloads("redis", version),
-    )
+    programs = ("redis-server", "redis-sentinel")
+    # The servers hold no other keys, and always accept `MULTI`.
+    dialect = Dialect(prefix="", awaits_multi=False, lock_ms=lock_ms, copies=copies)
     # Allow for failure detection, one failover attempt, and a retry after twice the failover timeout.
     settles_s = SETTLE_S + math.ceil((down_after_ms + 3 * failover_ms) / 1000)
-    return Redis(service, lock_ms, settles_s, copies, reads=reads)
+    return Database(
+        name=NAME,
+        protocol=_Protocol(dialect, reads),
+        service=CommandService(daemons, programs, programs, downloads=downloads(NAME, version)),
+        claims=(  # Redis guarantees nothing more, because a failover loses the writes that were not replicated
+            _converges("redis-converges", settles_s + TILT_S, FAULTS),
+            _converges("redis-converges-soon", settles_s, [fault for fault in FAULTS if fault not in TILTING]),
+        ),
+        has_numbered_ports=True,
+        recovery_s=2,
+        operator_commands={
+            "rewrite-aof": operator_command(partial(_run_job, "BGREWRITEAOF", "aof_last_bgrewrite_status")),
+            "snapshot": operator_command(partial(_run_job, "BGSAVE", "rdb_last_bgsave_status")),
+            "failover": operator_command(partial(_ask_sentinel, "FAILOVER")),
+        },
+    )
 
 
 def _converges(name: str, within_s: int, nemeses: Sequence[str]) -> Claim:
     return Claim.of(name, {"converges": {"within": within_s}}, workload="register", nemeses=nemeses)
 
 
-async def _knows_all(cluster: Cluster, node: str) -> None:
-    others = len(cluster.nodes) - 1
-    for _ in range(round(READY_S_MAX / POLL_S)):
-        try:
-            async with asyncio.timeout(ASK_S_MAX):
-                line = await Line.open(partial(cluster.dial, node, SENTINEL_PORT))
-                try:
-                    _, replicas, sentinels = await epoch(line)
-                finally:
-                    line.close()
-                if (replicas, sentinels) == (others, others) and await _replicated(cluster, node):
-                    return
-        except TimeoutError, Unanswered:
-            pass
-        await asyncio.sleep(POLL_S)
-    raise TimeoutError
+# How the clients reach the servers. The layout is known, so nothing is probed.
+
+_DEPLOYMENT = Deployment(layout="replicas", role_command="ROLE")
 
 
-async def _replicated(cluster: Cluster, node: str) -> bool:
-    """Returns whether all other servers replicate from the primary. The sentinel on `node` identifies the primary."""
-    line = await open_primary(cluster, await primary_of(cluster, node))
-    try:
-        reply = await line.call("ROLE")
-    finally:
-        line.close()
-    return isinstance(reply, list) and isinstance(reply[-1], list) and len(reply[-1]) == len(cluster.nodes) - 1
+@dataclass
+class _Protocol(WireProtocol):
+    dialect: Dialect
+    reads: str
+    port = PORT
+    workloads = tuple(CLIENTS)
+    large_values = ("register", "set")
+
+    def client(self, workload: str, servers: Servers, node: str) -> Client:
+        """Returns a client that asks only the sentinel on `node` which server is primary."""
+        route = Following(partial(primary_of, servers, node), partial(open_primary, _access(servers), "ROLE"))
+        writer = CLIENTS[workload](route, self.dialect)
+        return LocalReads(writer, self._reader(workload, servers, node)) if self.reads == "local" else writer
+
+    def own_copies(self, workload: str, servers: Servers) -> Copies | None:
+        return on_each(servers.nodes, partial(self._reader, workload, servers)) if workload in READABLE else None
+
+    async def prepare(self, workload: str, servers: Servers) -> None:
+        """Waits until every sentinel has discovered all replicas and sentinels, and the replicas have their data."""
+        await until_ready(NAME, servers, *(partial(_check_sentinel, servers, node) for node in servers.nodes))
+        await survey.await_servers(_access(servers), _DEPLOYMENT)
+
+    async def primaries(self, servers: Servers) -> Sequence[str]:
+        return await survey.primaries(_access(servers), _DEPLOYMENT)
+
+    def _reader(self, workload: str, servers: Servers, node: str) -> Client:
+        route = Fixed(partial(Line.open, partial(servers.dial, node)), is_direct=True)
+        return CLIENTS[workload](route, self.dialect)
 
 
-async def _role(cluster: Cluster, node: str) -> str | None:
-    """Returns the role that a server reports, or None if the server is unreachable or times out."""
-    try:
-        async with asyncio.timeout(ASK_S_MAX):
-            line = await Line.open(partial(cluster.dial, node, server_port(cluster.nodes, node)))
-            try:
-                return await role(line)
-            finally:
-                line.close()
-    except TimeoutError, Unanswered:
-        return None
+def _access(servers: Servers) -> Access:
+    return Access(servers, tls=None, user=None, password=None)
 
 
-async def _latest(cluster: Cluster, node: str) -> tuple[int, str] | None:
-    """Returns the configuration epoch and the primary that the sentinel on `node` reports.
-
-    Returns None on an error or a timeout.
-    """
-    try:
-        async with asyncio.timeout(ASK_S_MAX):
-            line = await Line.open(partial(cluster.dial, node, SENTINEL_PORT))
-            try:
-                latest, _, _ = await epoch(line)
-            finally:
-                line.close()
-            return latest, await primary_of(cluster, node)
-    except TimeoutError, Unanswered:
-        return None
+async def primary_of(servers: Servers, node: str) -> Endpoint:
+    """Returns the primary that the sentinel on `node` reports. Raises `Unanswered`."""
+    endpoints = {str(servers.port_of(one)): Endpoint(one, servers.port_of(one)) for one in servers.nodes}
+    match reply := await _ask_sentinel("GET-MASTER-ADDR-BY-NAME", servers.cluster, node):
+        case [_, port] if text(port) in endpoints:
+            return endpoints[text(port)]
+    raise NotSent(f"the sentinel reports no node as the primary: {reply!r:.60}")
 
 
-async def _fail_over(cluster: Cluster, node: str) -> None:
+async def _check_sentinel(servers: Servers, node: str) -> None:
+    known = pairs(await _ask_sentinel("MASTER", servers.cluster, node))
+    if {known.get("num-slaves"), known.get("num-other-sentinels")} != {str(len(servers.nodes) - 1)}:
+        raise NotSent(f"the sentinel on {node} has not found all replicas and sentinels")
+
+
+async def _ask_sentinel(command: str, cluster: Cluster, node: str) -> Reply:
     with closing(await Line.open(partial(cluster.dial, node, SENTINEL_PORT))) as line:
-        await line.call("SENTINEL", "FAILOVER", GROUP)
-
-
-# Primary lookup through Redis Sentinel, and role queries to servers.
-
-
-async def primary_of(cluster: Cluster, node: str) -> str:
-    """Returns the primary that the sentinel on `node` reports.
-
-    Raises `NotSent` if the sentinel is unreachable or reports no primary, `Malformed` for an invalid reply, and
-    `Broken` if the connection is lost.
-    """
-    line = await Line.open(partial(cluster.dial, node, SENTINEL_PORT))
-    try:
-        reply = await line.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP)
-    finally:
-        line.close()
-    return _node(cluster, reply)
-
-
-async def open_primary(cluster: Cluster, node: str) -> Line:
-    """Connects to the Redis server on `node`, and verifies that the server is a primary.
-
-    Raises `NotSent` if the server is unreachable or is not a primary, and another `Unanswered` error if the query
-    fails.
-    """
-    line = await Line.open(partial(cluster.dial, node, server_port(cluster.nodes, node)))
-    try:
-        if await role(line) != "master":
-            raise NotSent(f"the sentinel reports {node} as the primary, but that server is not a primary")
-    except BaseException:
-        line.close()
-        raise
-    return line
-
-
-async def role(line: Line) -> str:
-    """Returns the role that the server reports, `master` or `slave`. Raises `Unanswered`."""
-    reply = await line.call("ROLE")
-    if not isinstance(reply, list) or not reply or not isinstance(reply[0], bytes):
-        raise Malformed("the reply to ROLE is invalid")
-    return reply[0].decode("utf-8", "replace")
-
-
-async def epoch(line: Line) -> tuple[int, int, int]:
-    """Queries a sentinel for its view of the cluster. Raises `Unanswered`.
-
-    Returns the configuration epoch, the number of replicas, and the number of other sentinels.
-    """
-    reply = await line.call("SENTINEL", "MASTER", GROUP)
-    if not isinstance(reply, list) or not all(isinstance(word, bytes) for word in reply):
-        raise Malformed("the reply to SENTINEL MASTER is invalid")
-    fields = dict(zip(reply[::2], reply[1::2], strict=False))
-    return _count(fields, b"config-epoch"), _count(fields, b"num-slaves"), _count(fields, b"num-other-sentinels")
-
-
-def _count(fields: dict[Reply, Reply], name: bytes) -> int:
-    digits = fields.get(name)
-    if not isinstance(digits, bytes) or not digits.isdigit() or len(digits) > 18:
-        raise Malformed(f"the sentinel's reply has no valid field {name.decode()}")
-    return int(digits)
-
-
-def _node(cluster: Cluster, reply: Reply) -> str:
-    if reply is None:
-        raise NotSent("the sentinel reports no primary")
-    if not isinstance(reply, list) or len(reply) != 2 or not isinstance(reply[1], bytes):
-        raise Malformed("the sentinel's reply is not an address")
-    digits = reply[1]
-    node = node_at(cluster.nodes, int(digits)) if digits.isdigit() and len(digits) < 6 else None
-    if node is None:
-        raise NotSent(f"the sentinel reports a primary on a port that no node uses: {digits[:20]!r}")
-    return node
+        return await line.call("SENTINEL", command, GROUP)
 
 
 # Startup of a Redis node: a server and a sentinel, each with a configuration file in the node's data directory.
@@ -325,35 +177,18 @@ def _node(cluster: Cluster, reply: Reply) -> str:
 # The first node is the initial primary. Both programs rewrite their configuration files when roles change, so a server
 # restarts in the role that it last had. A primary that was down during a failover therefore restarts as a primary,
 # until the sentinels demote it. This behaviour is normal for Redis, and can lose writes.
-#
-# Each server listens on a different port. Sentinels report the primary by address, but clients connect to nodes by
-# name. The port in a reported address identifies the node on any type of cluster.
 
 SENTINEL_PORT = 26379
-FIRST_PORT = 6379
 
 GROUP = "splitbrain"
 """The name under which the sentinels monitor the primary and its replicas."""
 
 
 def server_port(nodes: Iterable[str], node: str) -> int:
-    return FIRST_PORT + sorted(nodes).index(node)
+    return numbered_port(PORT, nodes, node)
 
 
-def node_at(nodes: Iterable[str], port: int) -> str | None:
-    ordered = sorted(nodes)
-    place = port - FIRST_PORT
-    return ordered[place] if 0 <= place < len(ordered) else None
-
-
-def server_daemon(
-    node: str,
-    addresses: Mapping[str, str],
-    data: str,
-    *,
-    min_replicas: int = 0,
-    sync: str = "always",
-) -> Daemon:
+def server_daemon(node: str, addresses: Mapping[str, str], data: str, *, min_replicas: int, sync: str) -> Daemon:
     """Returns the server daemon of one node.
 
     A primary rejects writes while fewer than `min_replicas` replicas are connected. `sync` is Redis's `appendfsync`.
@@ -415,58 +250,23 @@ _POLL_S = 0.005
 _BUSY = ("aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress")
 
 
-@dataclass(frozen=True, slots=True)
-class Job:
-    """A command, and the field of `INFO persistence` that says how it ended."""
+async def _run_job(command: str, status: str, cluster: Cluster, node: str) -> None:
+    """Starts a job and waits until it has ended. Raises `Unanswered`, also if the job fails.
 
-    command: str
-    status: str
-
-    async def run(self, cluster: Cluster, node: str) -> None:
-        """Starts the job and waits until it has ended. Raises `Unanswered`, also if the job fails."""
-        dial = partial(cluster.dial, node, server_port(cluster.nodes, node))
-        with closing(await Line.open(dial)) as line:
-            await _await_idle(line)  # the server runs one job at a time
-            await line.call(self.command)
-            state = await _await_idle(line)
-        if state.get(self.status) != "ok":
-            raise ErrorReply(f"ERR {self.command} ended with {self.status}:{state.get(self.status)}")
-
-
-REWRITE_JOB = Job("BGREWRITEAOF", "aof_last_bgrewrite_status")
-SNAPSHOT_JOB = Job("BGSAVE", "rdb_last_bgsave_status")
+    `status` is the field of `INFO persistence` that says how the job ended.
+    """
+    with closing(await Line.open(partial(cluster.dial, node, server_port(cluster.nodes, node)))) as line:
+        await _await_idle(line)  # the server runs one job at a time
+        await line.call(command)
+        state = await _await_idle(line)
+    if state.get(status) != "ok":
+        raise ErrorReply(f"ERR {command} ended with {status}:{state.get(status)}")
 
 
 async def _await_idle(line: Line) -> dict[str, str]:
     """Waits until the server has no background job, and returns the fields of `INFO persistence`."""
     while True:
-        state = await _persistence(line)
+        state = info_fields(await line.call("INFO", "persistence"))
         if not any(state.get(name) == "1" for name in _BUSY):
             return state
         await asyncio.sleep(_POLL_S)
-
-
-async def _persistence(line: Line) -> dict[str, str]:
-    reply = await line.call("INFO", "persistence")
-    if not isinstance(reply, bytes):
-        raise Malformed(f"INFO was answered with {reply!r:.60}")
-    fields = (entry.partition(":") for entry in reply.decode("utf-8", "replace").splitlines())
-    return {name: value for name, _, value in fields}
-
-
-# How the protocol's clients reach the servers of this target. Its layout is known, so nothing is probed.
-
-
-def through_sentinel(cluster: Cluster, node: str) -> Route:
-    """Returns the route to the primary that the sentinel on `node` reports."""
-    return Following(partial(primary_of, cluster, node), partial(open_primary, cluster))
-
-
-def to_own_server(cluster: Cluster, node: str) -> Route:
-    """Returns the route to the server on `node`, which may be a replica."""
-    return Fixed(partial(Line.open, partial(cluster.dial, node, server_port(cluster.nodes, node))), is_direct=True)
-
-
-def own_dialect(lock_ms: int, copies: int) -> Dialect:
-    """The servers hold no other keys, and always accept `MULTI`."""
-    return Dialect(prefix="", awaits_multi=False, lock_ms=lock_ms, copies=copies)

@@ -1,28 +1,27 @@
-"""What the bundled SQL targets share: their options, and the target for a database on a single node."""
+"""What the bundled SQL targets share: their protocol, their claims and their options."""
 
 import re
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
-from socket import socket
 from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Client, Endpoint
+from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.system import CommandService
-from splitbrain.harness.contracts.target import Bug, Copies, Membership, OperatorCommand, Trial
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
+from splitbrain.harness.contracts.target import Copies, OperatorCommand
 from splitbrain.harness.history import operation
-from splitbrain.targets.protocols.administration import operator_command
-from splitbrain.targets.protocols.connections import until_ready
+from splitbrain.targets.database import claim_of, equal_servers, operator_command
 from splitbrain.targets.protocols.facts import switch
+from splitbrain.targets.protocols.preparing import until_ready
 from splitbrain.targets.protocols.promise_rows import Product
 from splitbrain.targets.protocols.promises import Terms
 from splitbrain.targets.protocols.replicas import on_each
-from splitbrain.targets.sql.clients import CLIENTS, SqlClient, client_class
-from splitbrain.targets.sql.session import HIDING_LOSSES, NO_LOSS, Dialect, Routed, Session
+from splitbrain.targets.sql.clients import CLIENTS, SqlClient
+from splitbrain.targets.sql.session import HIDING_LOSSES, NO_LOSS, Dial, Dialect, Routed, Session
 from splitbrain.targets.sql.statements import Tables
 
 ALONE = ("kill", "pause", "clock", "power")
@@ -35,134 +34,95 @@ These are the faults in `ALONE`, and the network faults.
 CRASHES = frozenset(("kill", "power"))
 
 
-@dataclass(frozen=True, slots=True)
-class Database:
-    """A SQL database as a target.
+@dataclass(kw_only=True)
+class KnownSql(WireProtocol):
+    """The protocol of SQL servers whose dialect is known, and which clients reach directly.
 
-    `expected` maps each workload to the property to check. `isolation` is the isolation level as written in SQL.
+    Unlike `SqlProtocol`, it lets the user choose the tables and the form of the statements. `isolation` is the level as
+    written in SQL. The first node accepts the writes.
     """
 
-    name: str
-    service: CommandService
+    port: int
+    connect: Callable[[Dial], Awaitable[Session]]
     dialect: Dialect
     tables: Tables
     isolation: str
-    expected: Mapping[str, Any]
-    connect: Callable[[Callable[[], Awaitable[socket]]], Awaitable[Session]]
-    port: int
-    workloads: Sequence[str] = tuple(CLIENTS)
+    workloads = tuple(CLIENTS)
     large_values = ("register",)
-    is_database = True
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 2
-    nodes_needed: int | None = None
-    user: str | None = field(default=None, kw_only=True)
-    database: str | None = field(default=None, kw_only=True)
-    after_crash: Mapping[str, Any] | None = field(default=None, kw_only=True)
-    """The properties to check under `kill` and `power` faults. If None, the properties in `expected` apply."""
-    unsafe: Collection[str] = field(default=(), kw_only=True)
-    """The faults under which this server can lose commits because of its durability settings."""
-    claim_basis: str = field(default="", kw_only=True)
 
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees that the configured isolation level gives, and that no acknowledged write is lost.
+    def client(self, workload: str, servers: Servers, node: str) -> Client:
+        return CLIENTS[workload](partial(self.primary, servers, node), self.dialect, self.tables, self.isolation)
 
-        If crashes weaken a guarantee, the main claim excludes crashes. A second claim, named `*-crash`, then states the
-        weaker guarantee.
-        """
-        faults = ALONE if self.nodes_needed == 1 else (*FAULTS, "membership") if self.membership else FAULTS
-        covered = frozenset(faults).difference(self.unsafe)
-        remaining = self.expected if self.after_crash is None else self.after_crash
-        claims = []
-        for workload, expect in self.expected.items():
-            name, weaker = f"{self.name}-{workload}", remaining.get(workload)
-            nemeses = covered if weaker == expect else covered - CRASHES
-            claims.append(Claim.of(name, expect, workload=workload, nemeses=nemeses))
-            if weaker is not None and nemeses != covered:
-                claims.append(Claim.of(f"{name}-crash", weaker, workload=workload, nemeses=covered))
-        return [*claims, *self.loss_claims(covered)]
+    def reader(self, workload: str, servers: Servers, isolation: str, node: str) -> SqlClient:
+        """Returns a client of the server on `node`, which may be a standby."""
+        return CLIENTS[workload](partial(self.session, servers, node), self.dialect, self.tables, isolation)
 
-    def loss_claims(self, nemeses: Collection[str]) -> list[Claim]:
-        """Returns the claims that these faults lose no transaction, for the workloads whose checkers miss that."""
-        # A list that is read and then written whole loses appends wherever a bank loses updates.
-        loses_appends = self.tables.writes == "rewrite" and "bank" not in self.expected
-        return [
-            Claim.of(f"{self.name}-{workload}-lost-writes", NO_LOSS, workload=workload, nemeses=nemeses)
-            for workload in HIDING_LOSSES
-            if workload in self.expected and not (workload == "append" and loses_appends)
-        ]
+    def own_copies(self, workload: str, servers: Servers) -> Copies:
+        return on_each(servers.nodes, partial(self.reader, workload, servers, "read committed"))
 
-    @property
-    def operator_commands(self) -> Mapping[str, OperatorCommand]:
-        """The maintenance statements of the dialect, which run on the node that accepts writes."""
-        return {
-            name: operator_command(partial(self._maintain, one), "primaries") for name, one in self.dialect.maintenance
-        }
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(self.port, user=self.user, password="", database=self.database)
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> Client:
-        """Returns a client for the workload. The client connects to the node that accepts writes."""
-        return self.client_on(workload, partial(self.primary, cluster, node), self.isolation)
-
-    def client_on(self, workload: str, connect: Callable[[], Awaitable[Session]], isolation: str) -> SqlClient:
-        """Returns a client for the workload. The client opens its connections by calling `connect`.
-
-        Raises `UnknownName` for an unsupported workload.
-        """
-        return client_class(self.name, workload)(connect, self.dialect, self.tables, isolation)
-
-    def own_copies(self, workload: str, cluster: Cluster) -> Copies | None:
-        """Reads each node at a level that a standby supports."""
-
-        def reader(node: str) -> SqlClient:
-            return self.client_on(workload, partial(self.session, cluster, node), "read committed")
-
-        return on_each(cluster.nodes, reader) if workload in CLIENTS else None
-
-    def agreement_claims(self, nemeses: Collection[str]) -> list[Claim]:
-        """Returns the claims that all nodes hold the same rows again after these faults."""
-        covered = frozenset(nemeses).difference(self.unsafe)
-        return [
-            Claim.of(f"{self.name}-{workload}-replicas", "replicas-agree", workload=workload, nemeses=covered)
-            for workload in self.expected
-        ]
-
-    async def session(self, cluster: Cluster, node: str) -> Session:
+    async def session(self, servers: Servers, node: str) -> Session:
         """Opens a session on `node`. Raises `Unanswered`."""
-        return await self.connect(partial(cluster.dial, node, self.port))
+        return await self.connect(partial(servers.dial, node))
 
-    async def primary(self, cluster: Cluster, node: str) -> Session:
-        """Opens a session on the node that accepts writes. Raises `Unanswered`.
+    async def primary(self, servers: Servers, node: str) -> Session:
+        """Opens the session in which a client of `node` writes. Raises `Unanswered`."""
+        return await Routed.to(partial(self.session, servers), servers.nodes[0])
 
-        `node` is the client's assigned node. This implementation ignores `node` and connects to the first node.
-        """
-        return await Routed.to(partial(self.session, cluster), cluster.nodes[0])
+    async def primaries(self, servers: Servers) -> Sequence[str]:
+        return servers.nodes[:1]
 
-    async def ready(self, cluster: Cluster) -> None:
-        await until_ready(self.name, partial(self._create_tables, cluster))
+    async def prepare(self, workload: str, servers: Servers) -> None:
+        """Creates the tables. Waits for the replicas before that too, because a synchronous commit needs them."""
+        replicated = partial(self.check_replicas, servers)
+        await until_ready(self.dialect.system, servers, replicated, partial(self._create_tables, servers), replicated)
 
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        return cluster.nodes[:1]
+    async def check_replicas(self, servers: Servers) -> None:
+        """Raises `Unanswered` unless all servers have caught up."""
+
+    def operator_commands(self) -> Mapping[str, OperatorCommand]:
+        """Returns the maintenance statements of the dialect, which run on the node that accepts writes."""
+        statements = self.dialect.maintenance
+        return {name: operator_command(partial(self._maintain, one), "primaries") for name, one in statements}
 
     async def _maintain(self, statement: str, cluster: Cluster, node: str) -> None:
-        with closing(await self.session(cluster, node)) as session:
+        with closing(await self.session(equal_servers(cluster, self.port), node)) as session:
             if "{tables}" in statement:
                 tables = (await session.run("SHOW TABLES")).rows
                 statement = statement.format(tables=", ".join(str(row[0]) for row in tables))
             await session.run(statement)
 
-    async def _create_tables(self, cluster: Cluster) -> None:
-        session = await self.primary(cluster, cluster.nodes[0])
-        try:
+    async def _create_tables(self, servers: Servers) -> None:
+        with closing(await self.primary(servers, servers.nodes[0])) as session:
             for statement in self.tables.create(self.dialect.long_text if operation.uses_payloads() else ""):
                 await session.run(statement)
-        finally:
-            session.close()
+
+
+def isolation_claims(
+    system: str, tables: Tables, expected: Mapping[str, Any], after_crash: Mapping[str, Any], covered: set[str]
+) -> list[Claim]:
+    """Returns the claims that each workload has its `expected` property, and that no acknowledged write is lost.
+
+    If the property `after_crash` is weaker, the main claim excludes crashes, and a claim named `*-crash` is added.
+    """
+    claims = []
+    for workload, expect in expected.items():
+        weaker = after_crash.get(workload)
+        nemeses = covered if weaker == expect else covered - CRASHES
+        claims.append(claim_of(system, workload, expect, nemeses))
+        if weaker is not None and nemeses != covered:
+            claims.append(claim_of(system, workload, weaker, covered, "-crash"))
+    return [*claims, *loss_claims(system, tables, expected, covered)]
+
+
+def loss_claims(system: str, tables: Tables, workloads: Collection[str], covered: set[str]) -> list[Claim]:
+    """Returns the claims that the faults lose no transaction, for the workloads whose checkers miss that."""
+    # A list that is read and then written whole loses appends wherever a bank loses updates.
+    loses_appends = tables.writes == "rewrite" and "bank" not in workloads
+    return [
+        claim_of(system, workload, NO_LOSS, covered, "-lost-writes")
+        for workload in HIDING_LOSSES
+        if workload in workloads and not (workload == "append" and loses_appends)
+    ]
 
 
 # The options that all SQL targets share.

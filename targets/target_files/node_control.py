@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.system import Command, Place, System, system_of
 from splitbrain.harness.contracts.target import OperatorCommand, Target
 from splitbrain.harness.history.operation import Operation
-from splitbrain.targets.protocols.administration import operator_command
+from splitbrain.targets.database import operator_command
 from splitbrain.targets.protocols.request_errors import NotSent, Refusal, Unanswered, plain
 from splitbrain.targets.target_files import templates
 from splitbrain.targets.target_files.field_types import FOLDER

@@ -4,104 +4,43 @@ import asyncio
 import re
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName
 from splitbrain.harness.basics.options import integer
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.contracts.client import Endpoint
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.protocol import Servers
 from splitbrain.harness.contracts.system import CommandService, Daemon
-from splitbrain.harness.contracts.target import Bug, Membership, Trial
-from splitbrain.harness.contracts.workload import Workload
-from splitbrain.targets.protocols import administration
-from splitbrain.targets.protocols.access import equal_servers
-from splitbrain.targets.protocols.administration import downloads, java
+from splitbrain.targets.database import (
+    Database,
+    change_members,
+    claim_of,
+    downloads,
+    equal_servers,
+    java,
+    read_members,
+    replicas_agree,
+)
+from splitbrain.targets.protocols.preparing import until_ready
 from splitbrain.targets.protocols.request_errors import NotSent, Unanswered
-from splitbrain.targets.zookeeper import protocol, wire
-from splitbrain.targets.zookeeper.clients import CLIENTS, QUORUM, ZooKeeperClient
-from splitbrain.targets.zookeeper.protocol import FAULTS, Status, Zookeeper
+from splitbrain.targets.zookeeper import wire
+from splitbrain.targets.zookeeper.clients import CLIENTS, QUORUM
+from splitbrain.targets.zookeeper.protocol import FAULTS, NAME, PORT, Zookeeper, leaders, status
 from splitbrain.targets.zookeeper.wire import DEFINITE, Session
-from splitbrain.workloads.register import Register
-
-READY_S_MAX = 60.0
-POLL_S = 0.1
 
 
 class _Protocol(Zookeeper):
     root = "/"  # the servers hold no other znodes
 
-
-@dataclass(slots=True)
-class ZooKeeper:
-    """The ZooKeeper target, created by `zookeeper`. `files_vanish` is true if the workload deletes znodes."""
-
-    service: CommandService
-    reads: str
-    name: str = "zookeeper"
-    workloads: Sequence[str] = tuple(CLIENTS)
-    large_values = ("register",)
-    is_database = True
-    membership: Membership | None = None
-    trials: Sequence[Trial] = ()
-    bugs: Sequence[Bug] = ()
-    recovery_s: float = 3
-    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 50},)
-    files_vanish: bool = False
-
-    @property
-    def claims(self) -> Sequence[Claim]:
-        """The guarantees of the protocol, and that the replicas agree."""
-        return (
-            *(_claim(**claim) for claim in self._protocol.claims),
-            *(
-                Claim.of(f"zookeeper-{workload}-replicas", "replicas-agree", workload=workload, nemeses=FAULTS)
-                for workload in CLIENTS
-            ),
-        )
-
-    def meet(self, workload: Workload) -> None:
-        """Records whether the workload deletes znodes."""
-        self.files_vanish = isinstance(workload, Register) and workload.deletes
-
-    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
-        return Endpoint(CLIENT_PORT)
-
-    def client(self, workload: str, cluster: Cluster, node: str) -> ZooKeeperClient:
-        """Returns a client for the workload. The client opens a session with `node`."""
-        if workload not in CLIENTS:
-            raise UnknownName(f"zookeeper has no client for workload {workload!r}; supported: {', '.join(CLIENTS)}")
-        return self._protocol.client(workload, equal_servers(cluster, CLIENT_PORT), node)
-
-    async def ready(self, cluster: Cluster) -> None:
+    async def prepare(self, workload: str, servers: Servers) -> None:
         """Waits until every node serves clients, which requires a leader with a quorum."""
-        try:
-            async with asyncio.timeout(READY_S_MAX):
-                await asyncio.gather(*(_serves(cluster, node) for node in cluster.nodes))
-        except TimeoutError:
-            raise NodeError(
-                f"zookeeper did not become ready: not every node served clients within {READY_S_MAX:g} s"
-            ) from None
+        await until_ready(NAME, servers, *(partial(self._check_role, servers, node) for node in servers.nodes))
 
-    async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the nodes that report being the leader.
-
-        If several do, returns only the nodes with the highest epoch.
-        """
-        return await self._protocol.primaries(equal_servers(cluster, CLIENT_PORT))
-
-    async def replica(self, cluster: Cluster, node: str) -> Mapping[str, str] | None:
-        """Returns the node's znodes with their data and versions."""
-        return await local_copy(cluster, node)
-
-    @property
-    def _protocol(self) -> _Protocol:
-        protocol = _Protocol(reads=self.reads)
-        protocol.files_vanish = self.files_vanish
-        return protocol
+    async def _check_role(self, servers: Servers, node: str) -> None:
+        if not await status(self._security.access(servers), node):
+            raise NotSent(f"{node} serves no clients")
 
 
 def zookeeper(
@@ -111,7 +50,7 @@ def zookeeper(
     sync_limit: int = 5,
     snapshot_count: int = 1000,
     version: str | None = None,
-) -> ZooKeeper:
+) -> Database:
     """ZooKeeper: a tree of znodes replicated by a leader and its followers, version 3.8 or later.
 
     Args:
@@ -133,24 +72,20 @@ def zookeeper(
     def daemons(node: str, addresses: Mapping[str, str], data: str) -> Sequence[Daemon]:
         return [zookeeper_daemon(node, addresses, data, **settings)]
 
-    return ZooKeeper(
-        CommandService(daemons, ("zookeeper", "libslf4j-java"), ("java",), downloads=downloads("zookeeper", version)),
-        protocol.reads,
+    return Database(
+        name=NAME,
+        protocol=protocol,
+        service=CommandService(daemons, ("zookeeper", "libslf4j-java"), ("java",), downloads=downloads(NAME, version)),
+        claims=[*map(_claim, protocol.claims), *replicas_agree(NAME, CLIENTS, FAULTS)],
+        recovery_s=3,
         membership=ZooKeeperMembership(),
+        replica=local_copy,
+        variants=({"snapshot_count": 50},),
     )
 
 
-def _claim(workload: str, expect: Any, nemeses: Sequence[str]) -> Claim:
-    suffix = "-order" if expect == "sequential" else ""
-    return Claim.of(f"zookeeper-{workload}{suffix}", expect, workload=workload, nemeses=nemeses)
-
-
-async def _serves(cluster: Cluster, node: str) -> None:
-    for _ in range(round(READY_S_MAX / POLL_S)):
-        if await status(cluster, node):
-            return
-        await asyncio.sleep(POLL_S)
-    raise TimeoutError
+def _claim(promise: Mapping[str, Any]) -> Claim:
+    return claim_of(NAME, **promise, suffix="-order" if promise["expect"] == "sequential" else "")
 
 
 # Membership changes through ZooKeeper's dynamic reconfiguration.
@@ -173,36 +108,36 @@ class ZooKeeperMembership:
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
         ask = partial(_ask, cluster, wire.GET_DATA, wire.without_watch(f"/{SYSTEM}/config"))
-        found = {int(number): at for number, at in _SERVER.findall(await administration.read_members(SYSTEM, ask))}
+        found = {int(number): at for number, at in _SERVER.findall(await read_members(SYSTEM, ask))}
         self._addresses |= found
         return [node for number, node in enumerate(cluster.nodes, 1) if number in found]
 
     async def leave(self, cluster: Cluster, node: str) -> None:
         """Removes the node from the membership. The node keeps running and keeps its data."""
         request = wire.reconfig_request(leaving=str(cluster.nodes.index(node) + 1))
-        await administration.change_members(SYSTEM, _ask(cluster, wire.RECONFIG, request), REFUSED)
+        await change_members(SYSTEM, _ask(cluster, wire.RECONFIG, request), REFUSED)
 
     async def join(self, cluster: Cluster, node: str) -> None:
         """Adds `node` to the membership. The method `members` must already have found the node's address."""
         number = cluster.nodes.index(node) + 1
         at = self._addresses[number]
-        request = wire.reconfig_request(joining=f"server.{number}={at}:{PEER_PORT}:{ELECTION_PORT};{at}:{CLIENT_PORT}")
-        await administration.change_members(SYSTEM, _ask(cluster, wire.RECONFIG, request), REFUSED)
+        request = wire.reconfig_request(joining=f"server.{number}={at}:{PEER_PORT}:{ELECTION_PORT};{at}:{PORT}")
+        await change_members(SYSTEM, _ask(cluster, wire.RECONFIG, request), REFUSED)
 
 
 async def _ask(cluster: Cluster, kind: int, body: bytes) -> str:
     """Sends a request to the leader, and returns the configuration in the response."""
-    found = await leaders(cluster)
+    found = await leaders(equal_servers(cluster, PORT))
     if not found:
         raise NotSent("no node reports being the leader")
-    session = Session(partial(cluster.dial, found[0], CLIENT_PORT))
+    session = Session(partial(cluster.dial, found[0], PORT))
     try:
         return (await session.call(kind, body)).buffer().decode(errors="replace")
     finally:
         session.drop()
 
 
-# Queries for a ZooKeeper node's status and its local copy of the data.
+# A node's local copy of the data.
 
 COPY_S_MAX = 5.0
 """The timeout for each top-level znode of a copy."""
@@ -211,22 +146,12 @@ SYSTEM = "zookeeper"
 """The znode that ZooKeeper reserves for its own use."""
 
 
-async def status(cluster: Cluster, node: str) -> Status | None:
-    """Queries a node's status with the `srvr` command. Returns None if the node is not serving clients or times out."""
-    return await protocol.status(equal_servers(cluster, CLIENT_PORT), node)
-
-
-async def leaders(cluster: Cluster) -> list[str]:
-    """Returns the nodes that report being the leader. If several do, returns only the nodes with the highest epoch."""
-    return await protocol.leaders(equal_servers(cluster, CLIENT_PORT))
-
-
 async def local_copy(cluster: Cluster, node: str) -> dict[str, str] | None:
     """Returns the workloads' znodes on `node`, keyed by path. Returns None on an error or a timeout.
 
     A top-level znode maps to its data and version. A child znode maps to an empty string.
     """
-    session = Session(partial(cluster.dial, node, CLIENT_PORT))
+    session = Session(partial(cluster.dial, node, PORT))
     try:
         async with asyncio.timeout(COPY_S_MAX) as timeout:
             return await _files(session, timeout)
@@ -258,7 +183,6 @@ async def _names(session: Session, folder: str) -> list[str]:
 # Maven jars on PYTHONPATH. PYTHONPATH is used because the simulator passes that variable on to nodes, but not
 # CLASSPATH.
 
-CLIENT_PORT = 2181
 PEER_PORT = 2888
 ELECTION_PORT = 3888
 CONFIG = "zoo.cfg"
@@ -281,7 +205,7 @@ def zookeeper_daemon(
         "initLimit": 2 * sync_limit,
         "syncLimit": sync_limit,
         "dataDir": data,
-        "clientPort": CLIENT_PORT,
+        "clientPort": PORT,
         "clientPortAddress": addresses[node],
         "maxSessionTimeout": SESSION_MS_MAX,
         "maxClientCnxns": 0,
@@ -300,7 +224,7 @@ def zookeeper_daemon(
         "org.apache.zookeeper.server.quorum.QuorumPeerMain",
         f"{data}/{CONFIG}",
     )
-    return Daemon("zookeeper", argv, CLIENT_PORT, files={CONFIG: written, "myid": f"{numbers[node]}\n"})
+    return Daemon("zookeeper", argv, PORT, files={CONFIG: written, "myid": f"{numbers[node]}\n"})
 
 
 def _classes() -> list[str]:

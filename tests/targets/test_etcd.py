@@ -14,7 +14,6 @@ from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.history.operation import Operation
 from splitbrain.harness.observers.replicas import compare_replicas
 from splitbrain.harness.plans.factories import checker_factory
-from splitbrain.targets.etcd import target
 from splitbrain.targets.etcd.target import demand, etcd
 from tests.targets.installed import NEEDS
 from tests.targets.local import LocalCluster, running, until
@@ -127,7 +126,7 @@ def test_a_lock_with_a_lease_goes_by_itself(tmp_path: Path) -> None:
 def test_etcd_grants_no_shorter_lease_than_we_say(tmp_path: Path, election_ms: int, least: int) -> None:
     async def main() -> None:
         made = etcd(lease="1s", election_ms=election_ms)
-        assert made.lease_s == least
+        assert made.protocol.lease_s == least
         async with running(made, tmp_path, ["n1"]) as cluster:
             assert (await demand(cluster, "n1", "/v3/lease/grant", {"TTL": "1"}))["TTL"] == str(least)
 
@@ -226,18 +225,6 @@ def test_one_leads_and_another_when_that_one_dies(tmp_path: Path) -> None:
             await cluster.pause(found)
             assert found[0] not in await made.primaries(cluster), "a paused node answers nobody"
             await cluster.resume(found)
-
-    asyncio.run(main())
-
-
-@pytest.mark.system
-def test_one_that_never_answers_is_told_after_a_while(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(target, "READY_S_MAX", 0.3)
-
-    async def main() -> None:
-        cluster = LocalCluster(tmp_path)
-        with pytest.raises(NodeError, match="etcd did not become ready: not every node answered a read"):
-            await etcd().ready(cluster)
 
     asyncio.run(main())
 

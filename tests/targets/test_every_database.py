@@ -1,13 +1,17 @@
 """One short simulated run of every real database, with one fault, judged by the target's own claims."""
 
+import asyncio
 from inspect import signature
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from splitbrain.harness.basics import plugins
+from splitbrain.harness.basics.errors import NodeError
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.targets.protocols import preparing
 from tests.support.supervised import needs_supervisor
 from tests.targets.installed import NEEDS, SYSTEM_PYTHON
 from tests.targets.runs import applied, fault, run_plan
@@ -44,6 +48,20 @@ def test_its_claims_hold_under_a_fault(tmp_path: Path, name: str) -> None:
     assert outcome.verdict is Verdict.PASS, (outcome.problem, [claim.why for claim in outcome.claims])
     assert applied(outcome) == {fields["nemeses"][0]["name"]}
     assert outcome.stats["ok"] >= 20
+
+
+@pytest.mark.parametrize("name", PLANS)
+def test_servers_that_never_answer_are_reported(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def refuse(node: str, port: int) -> None:
+        raise ConnectionRefusedError(f"{node} is down")
+
+    monkeypatch.setattr(preparing, "_WAITING_SHARE", 0)
+    target, cluster = plugins.load("targets", name)(), SimpleNamespace(nodes=("n1", "n2"), dial=refuse)
+    with pytest.raises(NodeError, match=f"^{name}: the servers did not become ready within 0 s: .*n1"):
+        asyncio.run(target.ready(cluster))
+    has_fixed_primary = name in ("mariadb", "postgresql")
+    assert list(asyncio.run(target.primaries(cluster))) == ["n1"] * has_fixed_primary
+    assert target.replica is None or asyncio.run(target.replica(cluster, "n1")) is None
 
 
 def test_every_bundled_target_with_releases_has_a_plan() -> None:

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName, UsageError
+from splitbrain.harness.basics.errors import UnknownName, UsageError
 from splitbrain.harness.basics.plugins import load
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.history.operation import Operation
 from splitbrain.harness.plans.factories import checker_factory
-from splitbrain.targets.mongodb import clients, target
+from splitbrain.targets.mongodb import clients
 from splitbrain.targets.mongodb.target import mongodb
 from tests.support.supervised import needs_supervisor
 from tests.targets.installed import NEEDS
@@ -73,20 +73,6 @@ def test_a_failover_takes_acknowledged_writes_by_default(tmp_path: Path) -> None
     outcome = run_plan(tmp_path, **plan)
     assert outcome.verdict is Verdict.FAIL, outcome
     assert {anomaly.type for anomaly in outcome.claims[0].anomalies} == {"lost"}
-
-
-@pytest.mark.system
-def test_one_that_never_answers_is_reported_after_a_while(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(target, "READY_S_MAX", 0.3)
-
-    async def main() -> None:
-        cluster = LocalCluster(tmp_path)
-        with pytest.raises(NodeError, match="mongodb did not become ready: no write reached every member"):
-            await mongodb().ready(cluster)
-        assert await mongodb().primaries(cluster) == []
-        assert await mongodb().replica(cluster, "n1") is None
-
-    asyncio.run(main())
 
 
 def test_each_server_has_an_address_and_a_port_of_its_own() -> None:

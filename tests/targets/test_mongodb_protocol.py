@@ -15,6 +15,7 @@ from bson import DatetimeMS, Int64, MinKey, ObjectId, Timestamp
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.history.operation import Operation
+from splitbrain.targets.database import numbered_servers
 from splitbrain.targets.mongodb.clients import DATABASE, Concerns, SetClient
 from splitbrain.targets.mongodb.wire import (
     Connection,
@@ -24,7 +25,6 @@ from splitbrain.targets.mongodb.wire import (
     failure,
     message,
     named_primary,
-    numbered_servers,
 )
 from splitbrain.targets.protocols.request_errors import Broken, Malformed, NotSent, Refusal, Unanswered
 from tests.targets.outcomes import outcomes
@@ -103,7 +103,8 @@ def read_set(monkeypatch: pytest.MonkeyPatch, *replies: Any, nearest: bool = Fal
 
     monkeypatch.setattr(Connection, "call", call)
     cluster: Any = SimpleNamespace(nodes=("n1",), dial=socket.socket)
-    [outcome] = asyncio.run(outcomes(SetClient(cluster, "n1", Concerns(nearest=nearest)), Operation("read", 1)))
+    client = SetClient(numbered_servers(cluster, 27017), "n1", Concerns(nearest=nearest))
+    [outcome] = asyncio.run(outcomes(client, Operation("read", 1)))
     return outcome, commands
 
 
@@ -247,7 +248,7 @@ def test_the_primary_is_known_by_its_port() -> None:
     class Cluster:
         nodes = ("n1", "n2")
 
-    primary: Any = partial(named_primary, numbered_servers(Cluster()))
+    primary: Any = partial(named_primary, numbered_servers(Cluster(), 27017))
     assert primary({"primary": "10.0.0.2:27018"}) == ("n2", 27018)
     assert primary({}) is None
     for address in ("10.0.0.2:27019", "10.0.0.2", 5):

@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName, UsageError
+from splitbrain.harness.basics.errors import UnknownName, UsageError
 from splitbrain.harness.basics.plugins import load
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.history.operation import Operation
 from splitbrain.harness.plans.factories import checker_factory
-from splitbrain.targets.nats import target
-from splitbrain.targets.nats.target import CLIENT_PORT, nats
+from splitbrain.targets.nats.clients import PORT
+from splitbrain.targets.nats.target import nats
 from splitbrain.targets.nats.wire import STREAM, Connection, JetStream
 from splitbrain.targets.protocols.request_errors import Refusal
 from tests.support.supervised import needs_supervisor
@@ -28,7 +28,7 @@ needs_nats = NEEDS["nats"]
 
 
 def stream_of(cluster: LocalCluster, node: str) -> JetStream:
-    return JetStream(Connection(partial(cluster.dial, node, CLIENT_PORT), "test"))
+    return JetStream(Connection(partial(cluster.dial, node, PORT), "test"))
 
 
 @needs_nats
@@ -88,19 +88,6 @@ def test_a_power_failure_of_all_nodes_takes_acknowledged_messages(tmp_path: Path
     outcome = run_plan(tmp_path, **plan)
     assert outcome.verdict is Verdict.FAIL, outcome
     assert {anomaly.type for anomaly in outcome.claims[0].anomalies} == {"lost"}
-
-
-@pytest.mark.system
-def test_one_that_never_answers_is_reported_after_a_while(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(target, "READY_S_MAX", 0.3)
-
-    async def main() -> None:
-        cluster = LocalCluster(tmp_path)
-        with pytest.raises(NodeError, match="nats did not become ready: the stream was not fully replicated"):
-            await nats().ready(cluster)
-        assert await nats().primaries(cluster) == []
-
-    asyncio.run(main())
 
 
 def test_servers_sync_as_they_are_asked_to() -> None:

@@ -54,7 +54,7 @@ def test_a_failed_primary_becomes_a_standby_of_the_one_that_has_most(tmp_path: P
             await cluster.kill(["n2"])
 
             async def only_n3_follows() -> bool:
-                with closing(await made.session(cluster, "n1")) as session:
+                with closing(await made.protocol.session(made.servers(cluster), "n1")) as session:
                     return len((await session.run("SELECT 1 FROM pg_stat_replication")).rows) == 1
 
             await until(only_n3_follows, 60)
@@ -93,7 +93,7 @@ def test_standbys_are_read_as_far_as_they_are(tmp_path: Path) -> None:
     async def main() -> None:
         made = postgresql(reads="local")
         async with running(made, tmp_path, ["n1", "n2"]) as cluster:
-            standby = await made.session(cluster, "n2")
+            standby = await made.protocol.session(made.servers(cluster), "n2")
             await standby.run("SELECT pg_wal_replay_pause()")
             assert await asked(made, cluster, "n2", "register", WRITE, READ) == [5, None]
             assert await asked(made, cluster, "n1", "register", READ) == [5]

@@ -7,13 +7,12 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName, UsageError
+from splitbrain.harness.basics.errors import UnknownName, UsageError
 from splitbrain.harness.basics.plugins import load
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.history.operation import Operation
 from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.targets.protocols.request_errors import Unanswered
-from splitbrain.targets.redis import target
 from splitbrain.targets.redis.target import SENTINEL_PORT, primary_of, redis, server_port
 from splitbrain.targets.redis.wire import Line, failure
 from tests.targets.installed import NEEDS
@@ -88,7 +87,7 @@ def test_a_failover_moves_clients_and_a_former_primary_rejoins_as_a_replica(tmp_
                     line.close()
 
             await until(rejoined, 40)
-            assert [await primary_of(cluster, "n1")] == await made.primaries(cluster)
+            assert [(await primary_of(made.servers(cluster), "n1")).node] == await made.primaries(cluster)
             await client.close()
             for file in ("redis.conf", "sentinel.conf"):
                 assert "CONFIG REWRITE" in (cluster.data("n1") / file).read_text(), "roles are kept in the data"
@@ -215,19 +214,6 @@ def test_a_server_that_is_loading_says_so(tmp_path: Path) -> None:
             line = await server_of(cluster, "n1")
             assert await refused(line, "GET", "k1") == ("LOADING", Failed)
             line.close()
-
-    asyncio.run(main())
-
-
-@pytest.mark.system
-def test_one_that_never_answers_is_told_after_a_while(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(target, "READY_S_MAX", 0.3)
-
-    async def main() -> None:
-        cluster = LocalCluster(tmp_path)
-        with pytest.raises(NodeError, match="redis did not become ready: sentinels did not find each other"):
-            await redis().ready(cluster)
-        assert await redis().primaries(cluster) == []
 
     asyncio.run(main())
 

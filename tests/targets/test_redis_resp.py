@@ -76,7 +76,7 @@ def called(answer: bytes) -> Any:
 
 def invoked(workload: str, op: Operation, answer: bytes, *, sentinel: bytes = ADDRESS, role: bytes = MASTER) -> Any:
     async def main() -> Any:
-        liar = Liar(sentinel, [role, answer])
+        liar = Liar(sentinel, [b"+PONG\r\n", role, answer])
         await liar.start()
         client = redis().client(workload, liar, "n1")  # type: ignore[arg-type]
         try:

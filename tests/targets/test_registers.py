@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.basics.errors import NodeError, UnknownName, Unsupported, UsageError
+from splitbrain.harness.basics.errors import UnknownName, Unsupported, UsageError
 from splitbrain.harness.basics.plugins import load
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
@@ -129,20 +129,6 @@ def test_a_value_that_is_no_number_is_not_believed() -> None:
 def test_there_is_no_client_for_what_it_does_not_serve(tmp_path: Path) -> None:
     with pytest.raises(UnknownName, match="pysyncobj has no client for workload 'bank'; supported: register, set"):
         pysyncobj().client("bank", LocalCluster(tmp_path), "n1")
-
-
-@pytest.mark.system
-def test_one_that_never_answers_is_reported_after_a_while(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(line_protocol, "READY_S_MAX", 0.3)
-
-    async def main() -> None:
-        cluster = LocalCluster(tmp_path)
-        with pytest.raises(NodeError, match="pysyncobj did not become ready: not every node answered a read"):
-            await pysyncobj().ready(cluster)
-        assert await pysyncobj().primaries(cluster) == []
-        assert await pysyncobj().replica(cluster, "n1") is None
-
-    asyncio.run(main())
 
 
 def test_without_go_the_server_cannot_be_built(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

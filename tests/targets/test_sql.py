@@ -15,10 +15,10 @@ from splitbrain.harness.history.operation import Operation
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running.outcome import Outcome
+from splitbrain.targets.database import Database
 from splitbrain.targets.mysql.mariadb import mariadb
 from splitbrain.targets.postgresql.target import postgresql
 from splitbrain.targets.protocols.request_errors import Refusal
-from splitbrain.targets.sql.target import Database
 from tests.support.supervised import needs_supervisor
 from tests.targets.installed import NEEDS
 from tests.targets.local import LocalCluster, running
@@ -87,9 +87,9 @@ def test_reads_that_follow_one_another_are_one_question_about_a_range(
 
 async def conflict(made: Database, cluster: LocalCluster, statement: str) -> list[Any]:
     """The codes of the errors that two transactions met that both read a row and then run `statement`."""
-    sessions = [await made.session(cluster, "n1") for _ in range(2)]
+    sessions = [await made.protocol.session(made.servers(cluster), "n1") for _ in range(2)]
     for session in sessions:
-        await session.run(made.dialect.isolate.format(level="SERIALIZABLE"))
+        await session.run(made.protocol.dialect.isolate.format(level="SERIALIZABLE"))
         await session.run("START TRANSACTION")
         await session.run("SELECT val FROM numbers0 WHERE id = 0")
 
@@ -115,7 +115,7 @@ def test_a_transaction_that_lost_has_certainly_failed(tmp_path: Path, make: Make
             codes = await conflict(made, cluster, "UPDATE numbers0 SET val = val + 1 WHERE id = 0")
             [lost] = [code for code in codes if code is not None]
             assert lost in ("40001", 1213)
-            assert made.dialect.definite(Refusal(lost, ""))
+            assert made.protocol.dialect.definite(Refusal(lost, ""))
             assert await asked(made, cluster, "n1", "register", Operation("read", 0)) == [2]
 
     asyncio.run(main())

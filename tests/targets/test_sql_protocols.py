@@ -235,7 +235,7 @@ def test_an_unanswered_commit_is_open_unless_nothing_was_written() -> None:
 
 def test_errors_of_a_commit() -> None:
     def certain(made: Any, *codes: str | int) -> list[bool]:
-        return [made.dialect.definite(Refusal(code, "")) for code in codes]
+        return [made.protocol.dialect.definite(Refusal(code, "")) for code in codes]
 
     assert certain(postgresql(), "40001", "40P01", "25P02", "23505") == [True] * 4
     assert certain(postgresql(), "57P01", "08006", "40003", "XX000", "53100") == [False] * 5

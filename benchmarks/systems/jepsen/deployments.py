@@ -17,8 +17,8 @@ from benchmarks.searching.case import Subject, Workplace, digest
 from benchmarks.systems.installing import once
 from splitbrain.harness.images import downloads as images_downloads
 from splitbrain.harness.images.downloads import Package
+from splitbrain.targets.database import Packages, downloads
 from splitbrain.targets.mysql.galera import member_daemon
-from splitbrain.targets.protocols.administration import Packages, downloads
 
 _HERE = Path(__file__).parent
 _EXAMPLES = _HERE.parents[2] / "examples" / "databases"

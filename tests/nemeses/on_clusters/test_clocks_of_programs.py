@@ -16,8 +16,10 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.randomness import Streams
 from splitbrain.harness.contracts.system import CommandService, Daemon
 from splitbrain.harness.history.faults import Status
-from splitbrain.targets.etcd.target import CLIENT_PORT, etcd_daemon
-from splitbrain.targets.redis.target import FIRST_PORT, server_daemon
+from splitbrain.targets.etcd.protocol import PORT as ETCD_PORT
+from splitbrain.targets.etcd.target import etcd_daemon
+from splitbrain.targets.redis.survey import PORT as REDIS_PORT
+from splitbrain.targets.redis.target import server_daemon
 
 HOUR_MS = 3_600_000.0
 
@@ -35,7 +37,7 @@ class Programs(splitbrain.Target):
 
 def _alone(node: str, address: str, data: str) -> list[Daemon]:
     alone = {node: address}
-    return [etcd_daemon(node, alone, data, election_ms=1000, heartbeat_ms=100), server_daemon(node, alone, data)]
+    return [etcd_daemon(node, alone, data, {}), server_daemon(node, alone, data, min_replicas=0, sync="always")]
 
 
 async def told(cluster: Any, node: str, port: int, question: bytes) -> bytes:
@@ -45,16 +47,16 @@ async def told(cluster: Any, node: str, port: int, question: bytes) -> bytes:
         answer = b""
         while data := await loop.sock_recv(connection, 65536):
             answer += data
-            if port == FIRST_PORT and answer.count(b"\r\n") == 5:  # *2 $10 SECONDS $6 MICROSECONDS
+            if port == REDIS_PORT and answer.count(b"\r\n") == 5:  # *2 $10 SECONDS $6 MICROSECONDS
                 break
         return answer
 
 
 async def off_s(cluster: Any, node: str) -> dict[str, float]:
     """By how many seconds each program's clock differs from this one's; etcd tells whole ones."""
-    http = await told(cluster, node, CLIENT_PORT, b"GET /version HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n")
+    http = await told(cluster, node, ETCD_PORT, b"GET /version HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n")
     [date] = [line[6:].decode() for line in http.split(b"\r\n") if line.lower().startswith(b"date: ")]
-    seconds = (await told(cluster, node, FIRST_PORT, b"TIME\r\n")).split(b"\r\n")[2]
+    seconds = (await told(cluster, node, REDIS_PORT, b"TIME\r\n")).split(b"\r\n")[2]
     now = time.time()
     return {"go": parsedate_to_datetime(date).timestamp() - now, "c": int(seconds) - now}
 

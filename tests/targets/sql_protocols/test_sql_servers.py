@@ -79,7 +79,7 @@ def test_logins_to_postgresql(tmp_path: Path, pem: dict[str, Path]) -> None:
 
     async def main() -> None:
         async with running(target, tmp_path, ["n1"]) as cluster:
-            with closing(await target.session(cluster, "n1")) as session:
+            with closing(await target.protocol.session(target.servers(cluster), "n1")) as session:
                 for user in ("clear", "scram", "certified", "hashed"):
                     await session.run(f"SET password_encryption = '{'md5' if user == 'hashed' else 'scram-sha-256'}'")
                     await session.run(f"CREATE USER {user} SUPERUSER PASSWORD '{PASSWORD}'")

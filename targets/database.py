@@ -1,17 +1,117 @@
-"""What the bundled database targets share to run servers: versions, JVM options, membership and commands."""
+"""A bundled database, which is a protocol and its daemons, and what such databases share to run their servers."""
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from splitbrain.harness.basics.errors import NodeError, UsageError
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.basics.errors import NodeError, UnknownName, UsageError
+from splitbrain.harness.contracts.checker import Claim
+from splitbrain.harness.contracts.client import Client, Endpoint, Failed, Indeterminate, SyncClient
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.target import OperatorCommand
+from splitbrain.harness.contracts.protocol import WireProtocol
+from splitbrain.harness.contracts.system import CommandService, System
+from splitbrain.harness.contracts.target import Copies, Membership, OperatorCommand, ReadReplica, Target
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.targets.protocols.access import Access
 from splitbrain.targets.protocols.request_errors import Unanswered, failure
+
+
+@dataclass(kw_only=True)
+class Database(Target):
+    """The target that runs the daemons of `service`, and takes its clients, readiness and primaries from `protocol`.
+
+    The servers have no other settings than those of the daemons, so they are not probed, and `claims` follows from the
+    target's options. `login` has the fields of the `Endpoint` for scenarios. The fields after `has_numbered_ports`
+    are those of `Target`.
+    """
+
+    name: str
+    protocol: WireProtocol
+    service: CommandService
+    claims: Sequence[Claim]
+    login: Mapping[str, str] = field(default_factory=dict)
+    has_numbered_ports: bool = False
+    """Whether each server has its own port (see `numbered_port`)."""
+
+    recovery_s: float
+    is_database: bool = True
+    standalone: bool = False
+    nodes_needed: int | None = None
+    reuse_disks: bool | None = None
+    membership: Membership | None = None
+    operator_commands: Mapping[str, OperatorCommand] = field(default_factory=dict)
+    replica: ReadReplica | None = None
+    variants: Sequence[Mapping[str, Any]] = ()
+    expected_exits: Sequence[str] = ()
+    dropped_claims: Sequence[str] = ()
+    claim_basis: str = ""
+    build: Callable[[], None] = lambda: None
+
+    def __post_init__(self) -> None:
+        self.workloads = self.protocol.workloads
+        self.large_values = self.protocol.large_values
+        self.isolation = self.protocol.isolation
+        self.own_copies = self._own_copies if self.protocol.own_copies else None
+        self.workload = self.workloads[0]
+
+    def meet(self, workload: Workload) -> None:
+        self.workload = workload.name
+        self.protocol.meet(workload)
+
+    def servers(self, cluster: Cluster) -> Access:
+        return (numbered_servers if self.has_numbered_ports else equal_servers)(cluster, self.protocol.port)
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        port = self.protocol.port
+        return Endpoint(numbered_port(port, nodes, node) if self.has_numbered_ports else port, **self.login)
+
+    def client(self, workload: str, cluster: Cluster, node: str) -> Client | SyncClient:
+        if workload not in self.workloads:
+            supported = ", ".join(self.workloads)
+            raise UnknownName(f"{self.name} has no client for workload {workload!r}; supported: {supported}")
+        return self.protocol.client(workload, self.servers(cluster), node)
+
+    async def ready(self, cluster: Cluster) -> None:
+        await self.protocol.prepare(self.workload, self.servers(cluster))
+
+    async def primaries(self, cluster: Cluster) -> Sequence[str]:
+        return await self.protocol.primaries(self.servers(cluster))
+
+    def _own_copies(self, workload: str, cluster: Cluster) -> Copies | None:
+        copies = self.protocol.own_copies
+        return copies(workload, self.servers(cluster)) if copies and workload in self.workloads else None
+
+
+def claim_of(system: str, workload: str, expect: Any, nemeses: Collection[str], suffix: str = "") -> Claim:
+    """Returns a claim that is named after its workload. An entry of a protocol's `claims` has the next three values."""
+    return Claim.of(f"{system}-{workload}{suffix}", expect, workload=workload, nemeses=nemeses)
+
+
+def replicas_agree(system: str, workloads: Iterable[str], nemeses: Collection[str]) -> list[Claim]:
+    """Returns the claims that all nodes hold the same data again after these faults."""
+    return [claim_of(system, workload, "replicas-agree", nemeses, "-replicas") for workload in workloads]
+
+
+def equal_servers(cluster: Cluster, port: int) -> Access:
+    """Returns the servers of a system in which every node serves clients on the same port."""
+    return Access(cluster, System.of_equals(cluster.nodes), lambda _: port)
+
+
+def numbered_servers(cluster: Cluster, first_port: int) -> Access:
+    return Access(cluster, System.of_equals(cluster.nodes), partial(numbered_port, first_port, cluster.nodes))
+
+
+def numbered_port(first_port: int, nodes: Iterable[str], node: str) -> int:
+    """Returns a port that no other node has.
+
+    Some servers report their primary by address, but clients connect to nodes by name. The port in such an address
+    identifies the node on any cluster.
+    """
+    return first_port + sorted(nodes).index(node)
+
 
 # Shared code for membership changes of real systems: timeouts, error classification and replica moves.
 
