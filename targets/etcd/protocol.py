@@ -10,7 +10,7 @@ from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import duration, flag
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Copies
 from splitbrain.targets.etcd import wire
@@ -149,7 +149,7 @@ FAULTS = ("partition", "kill", "pause", "clock", "packet", "disk", "limits", "po
 """The faults under which etcd must keep its guarantees. etcd does not promise to survive `corruption`."""
 
 
-class Etcd:
+class Etcd(WireProtocol):
     """etcd 3.4 and later, through its JSON gateway.
 
     The clients use the keys under `splitbrain/`. They cannot test a server that only has gRPC.
@@ -168,7 +168,6 @@ class Etcd:
 
     port = PORT
     server_names = ("etcd",)
-    proxy_ports: Mapping[str, int] = {}
     starts_empty = True
     large_values = ("register",)
     prefix = "splitbrain/"
@@ -189,7 +188,13 @@ class Etcd:
         self.serializable = flag(NAME, "serializable", serializable)
         self.fencing = flag(NAME, "fencing", fencing)
         self.lease_s = None if lease is None else round(duration(NAME, "lease", lease, min_s=1, max_s=3600))
-        self._terms = terms_of(NAME, accepted, ETCD)
+        terms = terms_of(NAME, accepted, ETCD)
+        self.claims = terms.limit(self._promises())
+        self.claim_basis = terms.basis
+        stale = reason("allow stale reads", "a node serves serializable reads from its own state")
+        self.claim_reasons = [stale, *terms.reasons] if self.serializable else terms.reasons
+        # The workloads with a claim come first, so that the default one has a claim.
+        self.workloads = list(dict.fromkeys((*(claim["workload"] for claim in self.claims), *CLIENTS)))
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
@@ -202,13 +207,7 @@ class Etcd:
         urls = ",".join(node.values("(?:ETCD_)?listen_client_urls"))
         return [int(port) for port in re.findall(r"://(?!localhost|127\.)[^,]*:(\d{1,5})\b", urls)] or None
 
-    @property
-    def workloads(self) -> Sequence[str]:
-        """The workloads with a claim come first, so that the default one has a claim."""
-        return list(dict.fromkeys((*(claim["workload"] for claim in self.claims), *CLIENTS)))
-
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
+    def _promises(self) -> Sequence[Mapping[str, Any]]:
         """Linearizability and strict serializability, unless the options give them up."""
         expected: dict[str, Any] = {
             "register": None if self.serializable else "linearizable",
@@ -221,19 +220,7 @@ class Etcd:
         promised = [(workload, expect) for workload, expect in expected.items() if expect]
         if self.serializable:  # without real-time order, the level allows an append that no read ever returns
             promised.append(("append", {"lost_writes": 0}))
-        claims = [{"expect": expect, "workload": workload, "nemeses": list(FAULTS)} for workload, expect in promised]
-        return self._terms.limit(claims)
-
-    @property
-    def claim_reasons(self) -> Sequence[str]:
-        reasons = []
-        if self.serializable:
-            reasons.append(reason("allow stale reads", "a node serves serializable reads from its own state"))
-        return [*reasons, *self._terms.reasons]
-
-    @property
-    def claim_basis(self) -> str:
-        return self._terms.basis
+        return [{"expect": expect, "workload": workload, "nemeses": list(FAULTS)} for workload, expect in promised]
 
     async def probe(self, servers: Servers) -> Mapping[str, Any]:
         await self.prepare("set", servers)

@@ -62,6 +62,7 @@ def etcd(
         version: a release to download from the Go module proxy (before 3.5: conda-forge); by default the installed one.
     """
     protocol = _Protocol(serializable=serializable, lease=lease, fencing=fencing)
+    protocol.workloads = tuple(CLIENTS)
     election = integer(NAME, "election_ms", election_ms, min=50, max=50_000)
     heartbeat = integer(NAME, "heartbeat_ms", heartbeat_ms, min=10, max=10_000)
     snapshots = integer(NAME, "snapshot_count", snapshot_count, min=10, max=10_000_000)
@@ -105,7 +106,6 @@ def lease_s_min(election_ms: int, heartbeat_ms: int) -> int:
 
 class _Protocol(Etcd):
     prefix = ""  # the servers hold no other keys
-    workloads = tuple(CLIENTS)
 
     async def prepare(self, workload: str, servers: Servers) -> None:
         await _await_reads(servers, servers.nodes)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, integer
 from splitbrain.harness.contracts.client import Client
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.history.operation import Operation
@@ -30,6 +30,7 @@ from splitbrain.targets.protocols.facts import SelfReport, Write, facts_of, swit
 from splitbrain.targets.protocols.preparing import Doubt, Greeting, lacking, leftovers, prepared
 from splitbrain.targets.protocols.products import ENOUGH, KAFKA, KAFKA_BROKERS, REDPANDA, TOO_FEW
 from splitbrain.targets.protocols.promise_rows import ANY_FAULT, Trait, except_under, without
+from splitbrain.targets.protocols.promises import Terms
 from splitbrain.targets.protocols.request_errors import Broken, NotSent, Refusal
 from splitbrain.workloads.log import Log
 from splitbrain.workloads.stream import Stream
@@ -50,7 +51,7 @@ _BROKER_TIME = {"message.timestamp.type": "LogAppendTime"}
 """A broker forgets an idempotent producer whose last record has an old timestamp."""
 
 
-class Kafka:
+class Kafka(WireProtocol):
     """Apache Kafka 3 and later, and compatible brokers.
 
     The clients use the topic `splitbrain`. It has one partition for `log`, and one for each key of `stream`, whose
@@ -73,7 +74,6 @@ class Kafka:
 
     port = PORT
     server_names = ("kafka", "kafka-native", "cp-kafka", "cp-server", "redpanda", "tansu", "kafka-server-start*")
-    proxy_ports: Mapping[str, int] = {}
     workloads = ("log", "stream")
     large_values = ("log",)
     unclean_election = False
@@ -96,7 +96,10 @@ class Kafka:
         self.min_in_sync = integer(NAME, "min_in_sync", min_in_sync, min=1, max=100)
         self.synced = choices(NAME, "sync", str(sync), ("default", "always")) == ("always",)
         of_clients = {"acks": str(acks), "sync": "always" if self.synced else "default"}
-        self._terms = terms_of(NAME, accepted, KAFKA).given(of_clients)
+        terms = terms_of(NAME, accepted, KAFKA).given(of_clients)
+        self.claims = self._claims(terms)
+        self.claim_reasons = [*terms.reasons, *terms.explained(Trait.NO_COORDINATORS)]
+        self.claim_basis = terms.basis
         self._partitions = 1
         self._applications: Applications | None = None
 
@@ -108,28 +111,18 @@ class Kafka:
     def client_ports(node: ServiceSettings) -> Sequence[int] | None:
         return client_ports(node)
 
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
+    def _claims(self, terms: Terms) -> Sequence[Mapping[str, Any]]:
         """The claims that no committed record is lost, as long as at least one in-sync replica retains its log.
 
         `stream` is not claimed under power losses, because `sync` does not apply to the coordinators' topics.
         """
         claims = [{"expect": "log", "workload": "log", "nemeses": [*FAULTS, "power"]}]
-        if not self._terms.has(Trait.NO_COORDINATORS):
+        if not terms.has(Trait.NO_COORDINATORS):
             claims.append({"expect": "stream", "workload": "stream", "nemeses": list(FAULTS)})
         if self.acks == ALL:
-            return self._terms.limit(claims)
+            return terms.limit(claims)
         # Every product may lose a record that only the leader has.
-        return except_under(without(claims, self._terms.damaging), ANY_FAULT)
-
-    @property
-    def claim_reasons(self) -> Sequence[str]:
-        terms = self._terms
-        return [*terms.reasons, *terms.explained(Trait.NO_COORDINATORS)]
-
-    @property
-    def claim_basis(self) -> str:
-        return self._terms.basis
+        return except_under(without(claims, terms.damaging), ANY_FAULT)
 
     def meet(self, workload: Workload) -> None:
         if isinstance(workload, Log):

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 from uuid import uuid4
 
 from bson import Int64
@@ -16,7 +16,7 @@ from splitbrain.checkers.replica_reads import Level
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, flag, integer
 from splitbrain.harness.contracts.client import Client
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import OUTDATED_PROBE, AskPosition, Copies, Position
 from splitbrain.harness.history.events import WORKS_AGAIN
@@ -72,7 +72,7 @@ _VARIABLES = (
 _INNER_ROLES = "configsvr|shardsvr|arbiter"
 
 
-class Mongodb:
+class Mongodb(WireProtocol):
     """MongoDB 4.2 and later, and compatible servers: a standalone server, a replica set or `mongos`.
 
     The clients use the database `splitbrain`. The workloads `append` and `replica-reads` need transactions.
@@ -96,7 +96,7 @@ class Mongodb:
 
     port = PORT
     server_names = ("mongo", "mongod", "mongodb", "mongodb-*-server", "percona-server-mongodb", "ferretdb")
-    proxy_ports: Mapping[str, int] = {"mongos": 27017}
+    proxy_ports: ClassVar[Mapping[str, int]] = {"mongos": 27017}
     starts_empty = True
     large_values = ("register",)
 
@@ -138,6 +138,11 @@ class Mongodb:
             preference == "nearest",
             flag(NAME, "journal", journal),
         )
+        may_read_replicas = self._replica_level is not None or not self._accepted
+        self.workloads = [*self._of_the_primary, *[REPLICA_READS] * may_read_replicas]
+        self.claims = self._claims()
+        self.claim_reasons = self._claim_reasons()
+        self.claim_basis = self._terms.basis
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
@@ -152,13 +157,7 @@ class Mongodb:
         is_inner = node.sets("configsvr|shardsvr") or node.sets(".*(?:clusterRole|REPLICA_SET_MODE)", _INNER_ROLES)
         return () if is_inner else node.ports("(?:net_)?port|MONGODB_PORT_NUMBER") or None
 
-    @property
-    def workloads(self) -> Sequence[str]:
-        may_read_replicas = self._replica_level is not None or not self._accepted
-        return [*self._of_the_primary, *[REPLICA_READS] * may_read_replicas]
-
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
+    def _claims(self) -> Sequence[Mapping[str, Any]]:
         """The guarantees under "Read Isolation, Consistency, and Recency" in MongoDB's manual.
 
         Only majority writes are never rolled back. A standalone server has no stale copies, but it lets clients read a
@@ -172,8 +171,7 @@ class Mongodb:
             claims += [_claim(workload, WORKS_AGAIN, FAULTS) for workload in self._of_the_primary]
         return without(claims, self._terms.damaging)
 
-    @property
-    def claim_reasons(self) -> Sequence[str]:
+    def _claim_reasons(self) -> Sequence[str]:
         reasons = []
         if not self._is_replicated:
             cause = "a standalone server shows a write to readers before it is in the journal"
@@ -188,10 +186,6 @@ class Mongodb:
         if self._accepted.get("replicated") and "default_write_concern" not in self._accepted:
             reasons.append(OUTDATED_PROBE)
         return reasons
-
-    @property
-    def claim_basis(self) -> str:
-        return self._terms.basis
 
     async def probe(self, servers: Servers) -> Mapping[str, Any]:
         wanted = replace(self.concerns, read=self.concerns.read or LEVELS[0])

@@ -55,6 +55,7 @@ def mongodb(
         version: a release to download from conda-forge; by default the installed one.
     """
     protocol = _Protocol(write_concern=write_concern, read_concern=str(read_concern), read_preference=read_preference)
+    protocol.workloads = tuple(CLIENTS)
     protocol.election_ms = round(1000 * duration(NAME, "election_timeout", election_timeout, min_s=0.5, max_s=600))
     return Database(
         name=NAME,
@@ -118,7 +119,6 @@ ALREADY_INITIALIZED = 23
 
 
 class _Protocol(Mongodb):
-    workloads = tuple(CLIENTS)
     election_ms: int
 
     async def prepare(self, workload: str, servers: Servers) -> None:

@@ -5,7 +5,7 @@ import posixpath
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Literal
+from typing import Any, ClassVar, Literal
 
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Position
@@ -282,7 +282,12 @@ class Mysql(SqlProtocol):
         "percona-xtradb-cluster",
         "dolt*",
     )
-    proxy_ports: Mapping[str, int] = {"proxysql": 6033, "maxscale": 4006, "mysql-router": 6446, "mysqlrouter": 6446}
+    proxy_ports: ClassVar[Mapping[str, int]] = {
+        "proxysql": 6033,
+        "maxscale": 4006,
+        "mysql-router": 6446,
+        "mysqlrouter": 6446,
+    }
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:

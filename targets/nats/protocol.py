@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import integer
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Copies
 from splitbrain.harness.contracts.workload import Workload
@@ -72,7 +72,7 @@ _OTHER_LOGINS = rf"{_USER_BLOCK}\.(?:token|nkey)|operator"
 _BCRYPT = re.compile(r"\$2[a-z]?\$")
 
 
-class Nats:
+class Nats(WireProtocol):
     """NATS JetStream 2.9 and later.
 
     The clients use the stream `splitbrain`, with the subjects `log.>` and `set.>`. Power failures are claimed only if
@@ -89,7 +89,6 @@ class Nats:
 
     port = PORT
     server_names = ("nats", "nats-server")
-    proxy_ports: Mapping[str, int] = {}
     starts_empty = True
     workloads = tuple(CLIENTS)
     large_values = tuple(CLIENTS)
@@ -106,7 +105,10 @@ class Nats:
         self._login = None if user is None else (user, password or "")
         self._security = Security(Tls.of(NAME, tls))
         self._replicas = None if replicas is None else integer(NAME, "replicas", replicas, min=1, max=5)
-        self._terms = terms_of(NAME, accepted, NATS)
+        terms = terms_of(NAME, accepted, NATS)
+        self.claims = terms.limit(LOSSLESS_CLAIMS)
+        self.claim_reasons = terms.reasons
+        self.claim_basis = terms.basis
         self._names: Mapping[str, str | None] = {}
 
     @staticmethod
@@ -130,18 +132,6 @@ class Nats:
         if not login and (users or node.names(_OTHER_LOGINS)):
             node.unread["the login"] = "no user has a password in plain text"
         return login
-
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
-        return self._terms.limit(LOSSLESS_CLAIMS)
-
-    @property
-    def claim_reasons(self) -> Sequence[str]:
-        return self._terms.reasons
-
-    @property
-    def claim_basis(self) -> str:
-        return self._terms.basis
 
     def meet(self, workload: Workload) -> None:
         if isinstance(workload, Log):

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Position
@@ -237,7 +237,7 @@ class Postgresql(SqlProtocol):
         "cockroach",
         "yugabyte",
     )
-    proxy_ports: Mapping[str, int] = {
+    proxy_ports: ClassVar[Mapping[str, int]] = {
         "pgbouncer": 6432,
         "pgpool": 9999,
         "pgpool2": 9999,

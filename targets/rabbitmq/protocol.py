@@ -8,7 +8,7 @@ from typing import Any
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, integer
 from splitbrain.harness.contracts.client import Failed, Indeterminate
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.history.operation import UNACKNOWLEDGED, Operation
@@ -175,7 +175,7 @@ _BITNAMI_VARIABLES = {"user": "RABBITMQ_USERNAME", "password": "RABBITMQ_PASSWOR
 _BITNAMI_LOGIN = {"user": "user", "password": "bitnami"}
 
 
-class Amqp:
+class Amqp(WireProtocol):
     """AMQP 0-9-1 with publisher confirms, as in RabbitMQ 3.10 and later.
 
     The clients use the queues `splitbrain-queue-N`, with a PLAIN login. For Bitnami's image, the login comes from
@@ -195,7 +195,6 @@ class Amqp:
     name = NAME
     port = PORT
     server_names = ("rabbitmq", "rabbitmq-server", "lavinmq")
-    proxy_ports: Mapping[str, int] = {}
     workloads = ("queue",)
     large_values = ("queue",)
     prefix = "splitbrain-"
@@ -216,7 +215,10 @@ class Amqp:
         self._security = Security(Tls.of(NAME, tls))
         self._kind = None if queues is None else choices(NAME, "queues", str(queues), ("quorum", "classic"))[0]
         self._queues = 1
-        self._terms = terms_of(NAME, accepted, RABBITMQ).given({"queues": self._kind or "quorum"})
+        terms = terms_of(NAME, accepted, RABBITMQ).given({"queues": self._kind or "quorum"})
+        self.claims = terms.limit([{"expect": AT_LEAST_ONCE, "workload": "queue", "nemeses": FAULTS}])
+        self.claim_reasons = terms.reasons
+        self.claim_basis = terms.basis
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
@@ -238,19 +240,6 @@ class Amqp:
         """Each of the three settings has a default of its own."""
         login = first_of(node, user="default_user") | first_of(node, password="default_pass")
         return login | first_of(node, vhost="default_vhost")
-
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
-        """The claim that confirmed messages are delivered at least once."""
-        return self._terms.limit([{"expect": AT_LEAST_ONCE, "workload": "queue", "nemeses": FAULTS}])
-
-    @property
-    def claim_reasons(self) -> Sequence[str]:
-        return self._terms.reasons
-
-    @property
-    def claim_basis(self) -> str:
-        return self._terms.basis
 
     def meet(self, workload: Workload) -> None:
         self._queues = integer(self.name, "keys", getattr(workload, "keys", 1), min=1, max=QUEUES_MAX)

@@ -9,14 +9,14 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import takewhile
 from pathlib import PurePosixPath
-from typing import Any
+from typing import Any, ClassVar
 
 from pydantic import ValidationError
 
 from splitbrain.harness.basics.errors import NodeError, UsageError
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings, directives_in, without_comments
 from splitbrain.harness.contracts.target import AskPosition, Copies, Position
 from splitbrain.harness.contracts.workload import Workload
@@ -235,7 +235,7 @@ async def _require_shared_keys(access: Access, deployment: Deployment) -> None:
         await _delete(deployment.route(access, first), name)
 
 
-class Redis:
+class Redis(WireProtocol):
     """Redis, Valkey and compatible servers: alone, with replicas and Sentinel, as a cluster, or behind a proxy.
 
     Args:
@@ -261,7 +261,7 @@ class Redis:
         "dragonfly",
         "kvrocks",
     )
-    proxy_ports: Mapping[str, int] = {"twemproxy": 22121, "nutcracker": 22121}
+    proxy_ports: ClassVar[Mapping[str, int]] = {"twemproxy": 22121, "nutcracker": 22121}
     starts_empty = True
     large_values = ("set", "register", "read-write")
 
@@ -280,6 +280,11 @@ class Redis:
             self._deployment = Deployment.model_validate(accepted or {})
         except ValidationError:
             raise UsageError("redis: accepted is not the result of a probe; remove it") from None
+        self.workloads = self._deployment.workloads
+        self.claims = self._deployment.claims
+        self.claim_reasons = self._deployment.claim_reasons
+        self.claim_basis = self._deployment.claim_basis
+        self.may_evict = bool(self._deployment.evicting)
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
@@ -295,22 +300,6 @@ class Redis:
     @staticmethod
     def login_in_files(node: ServiceSettings) -> Mapping[str, Any]:
         return login_in_files(node)
-
-    @property
-    def workloads(self) -> Sequence[str]:
-        return self._deployment.workloads
-
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
-        return self._deployment.claims
-
-    @property
-    def claim_reasons(self) -> Sequence[str]:
-        return self._deployment.claim_reasons
-
-    @property
-    def claim_basis(self) -> str:
-        return self._deployment.claim_basis
 
     def meet(self, workload: Workload) -> None:
         """Keeps each transaction within one shard, as Redis Cluster requires."""
@@ -350,10 +339,6 @@ class Redis:
 
     async def primaries(self, servers: Servers) -> Sequence[str]:
         return await survey.primaries(self._access(servers), self._deployment)
-
-    @property
-    def may_evict(self) -> bool:
-        return bool(self._deployment.evicting)
 
     async def eviction(self, servers: Servers) -> str | None:
         return await find_eviction(self._access(servers), self._deployment.evicting)

@@ -10,10 +10,10 @@ from typing import Any
 from splitbrain.checkers.replica_reads import NAME as REPLICA_READS
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.contracts.client import Client
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.target import OUTDATED_PROBE, AskPosition, Copies, Position
 from splitbrain.harness.history import operation
-from splitbrain.harness.history.events import FORMS, Form, Variation
+from splitbrain.harness.history.events import FORMS, Variation
 from splitbrain.targets.protocols.connections import TlsOption
 from splitbrain.targets.protocols.replicas import agreement_claims, data_of
 from splitbrain.targets.protocols.request_errors import NotSent, Unanswered
@@ -47,11 +47,10 @@ _SHARING_LOCKS = ("none", "standbys", "synchronous", "consensus", "unknown")
 """The kinds of replication under which all writers respect a row's lock. Galera, for one, locks only locally."""
 
 
-class SqlProtocol:
+class SqlProtocol(WireProtocol):
     """A SQL protocol with its options; see `harness.contracts.protocol`. Raises `UsageError`."""
 
     _flavor: Flavor
-    proxy_ports: Mapping[str, int] = {}
     starts_empty = True
 
     def __init__(
@@ -89,8 +88,8 @@ class SqlProtocol:
         forms, layout = self._accepted.forms, self._accepted.layout
         self.port = flavor.port
         holds_large_values = "register" in forms.workloads and layout.text_type == flavor.text_types[0]
-        self.large_values: Sequence[str] = ("register",) if holds_large_values else ()
-        self.isolation_levels: Sequence[str] = [settings.isolation] if settings.isolation else self._offered_levels()
+        self.large_values = ("register",) if holds_large_values else ()
+        self.isolation_levels = [settings.isolation] if settings.isolation else self._offered_levels()
         self.isolation = next(iter(self.isolation_levels), None)
         self._level = self._chosen_level()
         self._tables = tables_of(layout, upserts=bool(forms.upsert))
@@ -102,14 +101,15 @@ class SqlProtocol:
             long_text=layout.text_type,
             concat=forms.concat,
         )
-
-    @property
-    def workloads(self) -> Sequence[str]:
         may_read_replicas = self._replicas is not None or not self._is_probed
-        return [*self._accepted.forms.workloads, *[REPLICA_READS] * may_read_replicas]
+        self.workloads = [*forms.workloads, *[REPLICA_READS] * may_read_replicas]
+        self.claims = self._claims()
+        self.claim_reasons = self._claim_reasons()
+        self.claim_basis = self._promises.terms.basis
+        varied = {*forms.varied, *(["autocommit"] if self._level.alone else [])}
+        self.statement_forms = [form for form in FORMS if form in varied or not self._is_probed]
 
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
+    def _claims(self) -> Sequence[Mapping[str, Any]]:
         workloads, replicas = self._accepted.forms.workloads, self._replicas
         # Without its standby, a synchronous primary serves only reads. After a promotion, it is no replica any more.
         never_served = ["exclusive-inserts"] if self._promises.replication == "synchronous" else []
@@ -117,21 +117,11 @@ class SqlProtocol:
         agreement = agreement_claims(self._accepted.holders, compared, self._flavor.replicates_despite)
         return [*self._promises.claims(workloads, agreement), *(replicas.claims if replicas else ())]
 
-    @property
-    def claim_reasons(self) -> Sequence[str]:
+    def _claim_reasons(self) -> Sequence[str]:
         replicas, wrong = self._replicas, self._accepted.forms.wrong
         lacks_standbys = self._is_probed and self._accepted.routing.replicated and self._accepted.safety is None
         outdated = [OUTDATED_PROBE] if lacks_standbys else []
         return [*self._promises.reasons, *(replicas.reasons if replicas else ()), *probe_warnings(wrong), *outdated]
-
-    @property
-    def claim_basis(self) -> str:
-        return self._promises.terms.basis
-
-    @property
-    def statement_forms(self) -> Sequence[Form]:
-        accepted = {*self._accepted.forms.varied, *(["autocommit"] if self._level.alone else [])}
-        return [form for form in FORMS if form in accepted or not self._is_probed]
 
     def vary(self, variation: Variation) -> None:
         """At `serializable`, a server may replace locks with other means, and the level's own check suffices."""

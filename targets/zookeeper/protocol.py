@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.contracts.protocol import Servers
+from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Copies
 from splitbrain.harness.contracts.workload import Workload
@@ -86,7 +86,7 @@ These faults cannot cause stale reads, because a crashed leader serves no reques
 _KEEPER_PORT = 9181
 
 
-class Zookeeper:
+class Zookeeper(WireProtocol):
     """ZooKeeper 3.4 and later, and compatible servers.
 
     The clients use the znodes under `/splitbrain`.
@@ -103,7 +103,6 @@ class Zookeeper:
 
     port = PORT
     server_names = ("zookeeper", "cp-zookeeper", "clickhouse-keeper", "zookeeper-server-start*", "zkServer.sh")
-    proxy_ports: Mapping[str, int] = {}
     starts_empty = True
     workloads = tuple(CLIENTS)
     large_values = ("register",)
@@ -123,7 +122,11 @@ class Zookeeper:
         self._security = Security(Tls.of(NAME, tls), user, password)
         self.reads = reads
         self.files_vanish = False
-        self._terms = terms_of(NAME, accepted, ZOOKEEPER)
+        terms = terms_of(NAME, accepted, ZOOKEEPER)
+        self.claims = terms.limit(self._promises())
+        self.claim_basis = terms.basis
+        stale = reason("allow stale reads", f"{reads} reads need no quorum", "set `reads: quorum`")
+        self.claim_reasons = terms.reasons if reads == QUORUM else [stale, *terms.reasons]
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
@@ -137,8 +140,7 @@ class Zookeeper:
         clear = node.ports("(?:ZOOKEEPER_)?client_?Port|ZOO_PORT_NUMBER") or _port_in_own_entry(node)
         return clear or node.ports("(?:ZOOKEEPER_)?secure_?Client_?Port") or None
 
-    @property
-    def claims(self) -> Sequence[Mapping[str, Any]]:
+    def _promises(self) -> Sequence[Mapping[str, Any]]:
         """The guarantees that ZooKeeper is expected to keep. Writes are always linearizable.
 
         The guarantee for reads depends on the option `reads`:
@@ -148,24 +150,12 @@ class Zookeeper:
         - `local` reads can be stale, but preserve the order of each client's operations.
         """
         fresh = {QUORUM: FAULTS, SYNC: CRASHES}.get(self.reads)
-        claims = (
+        return (
             *(() if fresh is None else (_claim("register", "linearizable", fresh),)),
             *(() if fresh is FAULTS else (_claim("register", "sequential"),)),
             _claim("set", {"set-full": {"linearizable": self.reads == QUORUM}}),
             _claim("append", "strict-serializable"),
         )
-        return self._terms.limit(claims)
-
-    @property
-    def claim_reasons(self) -> Sequence[str]:
-        reasons = []
-        if self.reads != QUORUM:
-            reasons.append(reason("allow stale reads", f"{self.reads} reads need no quorum", "set `reads: quorum`"))
-        return [*reasons, *self._terms.reasons]
-
-    @property
-    def claim_basis(self) -> str:
-        return self._terms.basis
 
     def meet(self, workload: Workload) -> None:
         """Records whether the workload deletes znodes."""
