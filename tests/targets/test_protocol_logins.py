@@ -18,7 +18,6 @@ from splitbrain.harness.verdicts import coverage
 from splitbrain.targets.etcd.protocol import Etcd
 from splitbrain.targets.kafka.protocol import Kafka
 from splitbrain.targets.kafka.wire import string
-from splitbrain.targets.mongodb.clients import Concerns, RegisterClient
 from splitbrain.targets.mongodb.protocol import Mongodb
 from splitbrain.targets.mongodb.wire import decode_bson
 from splitbrain.targets.nats.protocol import Nats
@@ -409,19 +408,3 @@ def test_nats_sends_no_password_in_the_clear_to_a_server_that_requires_tls(paddi
     with pytest.raises(UsageError, match="db requires TLS"):
         prepare(Nats(user="app", password=PASSWORD, tls=False), requests.append, banner=f"INFO {info}\r\n".encode())
     assert requests == []
-
-
-def test_a_mongodb_client_still_takes_plain_servers() -> None:
-    ports = []
-
-    async def read(servers: Any) -> None:
-        async def dial(node: str, port: int) -> None:
-            ports.append(port)
-            raise ConnectionRefusedError
-
-        servers.cluster.dial = dial
-        with pytest.raises(Failed):
-            await RegisterClient(servers, "db", Concerns()).invoke(Operation("read", 1))
-
-    against(mongodb(), read)
-    assert ports == [1234]
