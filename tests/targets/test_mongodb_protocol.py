@@ -102,7 +102,7 @@ def read_set(monkeypatch: pytest.MonkeyPatch, *replies: Any, nearest: bool = Fal
         return {"cursor": reply}
 
     monkeypatch.setattr(Connection, "call", call)
-    cluster: Any = SimpleNamespace(nodes=("n1",), dial=socket.socket)
+    cluster: Any = SimpleNamespace(nodes=("n1",), dial=socket.socket, runs_programs=False)
     client = SetClient(numbered_servers(cluster, 27017), "n1", Concerns(nearest=nearest))
     [outcome] = asyncio.run(outcomes(client, Operation("read", 1)))
     return outcome, commands
@@ -247,6 +247,7 @@ def test_what_errors_say_about_a_write() -> None:
 def test_the_primary_is_known_by_its_port() -> None:
     class Cluster:
         nodes = ("n1", "n2")
+        runs_programs = False
 
     primary: Any = partial(named_primary, numbered_servers(Cluster(), 27017))
     assert primary({"primary": "10.0.0.2:27018"}) == ("n2", 27018)
