@@ -2,9 +2,11 @@
 
 from collections.abc import Callable, Sequence
 
-from splitbrain.harness.basics.outline import Outline
+from markupsafe import Markup
+
+from splitbrain.harness.basics.outline import Chart, Outline
 from splitbrain.reports.data import installed_version
-from splitbrain.reports.page import STYLES, Shell, render
+from splitbrain.reports.page import STYLES, Shell, environment, render
 
 AddressOf = Callable[[str, str], str]
 """Returns the address of a report, or "". It gets a run's directory, and the name of a smallest run in it, or ""."""
@@ -25,3 +27,11 @@ def page(outline: Outline, address_of: AddressOf = no_address, styles: Sequence[
         outline=outline,
         address_of=address_of,
     )
+
+
+def chart(template: str, **context: object) -> Chart:
+    return Chart(Markup(environment().get_template(template).render(context)))
+
+
+def macro_chart(template: str, macro: str, *arguments: object) -> Chart:
+    return Chart(Markup(getattr(environment().get_template(template).module, macro)(*arguments)))

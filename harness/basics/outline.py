@@ -126,7 +126,7 @@ class Section(NamedTuple):
         id: The section's anchor. The page's menu has an entry for each outermost section with an anchor and a title.
         brief_max: The number of blocks that `Detail.BRIEF` shows. The others are counted.
         verbose_max: The same for `Detail.VERBOSE`.
-        look: How a page presents it. A `folded` section opens on a click.
+        look: How a page presents it. A `folded` section opens on a click, and a `bare` one has no frame.
         is_apart: Whether an empty line precedes it even if it has no title and follows the headline.
     """
 
@@ -137,7 +137,7 @@ class Section(NamedTuple):
     id: str = ""
     brief_max: int = ITEMS_MAX
     verbose_max: int = ITEMS_MAX
-    look: Literal["panel", "folded", "violation", "known"] = "panel"
+    look: Literal["panel", "folded", "bare", "violation", "known"] = "panel"
     is_apart: bool = False
 
 

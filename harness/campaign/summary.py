@@ -68,7 +68,7 @@ def outline(found: CampaignDocument, invocation: Invocation, pictures: Sequence[
     blocks: list[Block] = [
         *(cards[:1] if current else [Section("", _quoted(obstacle))]),
         Section(Span("summary", detail=Detail.PAGE), summary, id="summary", is_apart=True),
-        Section("", cards[bool(current) :], brief_max=_OTHER_FAILURES_MAX),
+        Section("", cards[bool(current) :], brief_max=_OTHER_FAILURES_MAX, look="bare"),
         Row("", f"and {unlisted:,} more failures, which --json lists" if unlisted else "", detail=Detail.MORE),
         *(() if "mistake" in found else tables.costs(found, runs_root, is_short=bool(current) and _is_test(found))),
         *pictures,

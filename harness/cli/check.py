@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
@@ -10,12 +10,14 @@ from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import HistoryError, UnknownName, UsageError
 from splitbrain.harness.basics.options import Option
+from splitbrain.harness.basics.outline import Detail, Outline, Row, Section, Span
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.units import duration_s, size_bytes
 from splitbrain.harness.cli.history import history_of, is_run, model_and_level, print_notes, reading_notes
 from splitbrain.harness.cli.plan_options import options_of
 from splitbrain.harness.contracts import workload
 from splitbrain.harness.contracts.checker import Budget, Checker, Result
+from splitbrain.harness.documents.run import anomaly_of
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans import plan as plans
@@ -24,10 +26,13 @@ from splitbrain.harness.secrets.masks import Masks, masked_again, unmasked_logs
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.verdicts import models
-from splitbrain.harness.verdicts.models import Concessions, checker_for, independent
+from splitbrain.harness.verdicts.models import checker_for, independent
 
 if TYPE_CHECKING:
-    from splitbrain.harness.documents.commands import CheckDocument
+    from splitbrain.harness.documents.commands import CheckDocument, ConcessionsDocument
+
+_LISTED_MAX = 5
+"""The violations that the terminal lists, and likewise the skipped events."""
 
 
 class _Options(TypedDict):
@@ -110,16 +115,16 @@ def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options])
         "lenient": ignored.to_json() if ignored else None,
         "stats": dict(result.stats),
     }
+    name = f"{file}, flow {given['flow']}" if given["flow"] else str(file)
     report = None
     if given["report"]:
-        name = f"{file}, flow {given['flow']}" if given["flow"] else str(file)
         with saving():  # anomalies refer to event indexes in the unfiltered history
-            report = plugins.load("outputs", "check")(given["report"], name, document, whole)
+            report = plugins.load("outputs", "check")(given["report"], outline(name, document, whole), document, whole)
     if as_json:
         echo(json.dumps(document))
     else:
         with saving():
-            _show(document, result, whole, ignored)
+            show.draw(outline(name, document, whole))
         if report:
             show.console().print(f"  {show.plain(report)}", style="dim", soft_wrap=True)
     return result.verdict.exit_code
@@ -156,25 +161,42 @@ def _strictly(checker: Checker, file: Path, whole: History, history: History, bu
         raise HistoryError(message + hint, event=refusal.event, line=refusal.line) from refusal
 
 
-def _show(document: CheckDocument, result: Result, history: History, ignored: Concessions | None) -> None:
-    out = show.console()
-    model = show.plain(printed_checker_name(result.model))
-    why = f"{show.plain(result.why)} ({document['seconds']:.3f} s)"
-    out.print(f"{show.verdict(result.verdict.value)}  {document['ops']} operations, {model}: {why}")
-    if document["flow"]:
-        out.print(f"  only the flow {show.plain(document['flow'])} was checked")
-    if document["independent"]:
-        out.print(f"  values are tuples of a key and a value: {len(history.keys()):,} independent keys")
+def outline(name: str, document: CheckDocument, history: History) -> Outline:
+    """Returns the outline of a check of the history `name`. The page draws each violation instead of listing it."""
+    model, lenient = printed_checker_name(document["model"]), document.get("lenient")
+    rows = [Row("", note, detail=Detail.PAGE) for note in document.get("notes", ())]  # the terminal has had them
+    if document.get("flow"):
+        rows.append(Row("", f"only the flow {document['flow']} was checked"))
+    if document.get("independent"):
+        rows.append(Row("", f"values are tuples of a key and a value: {len(history.keys()):,} independent keys"))
     if document["truncated"]:
-        out.print("  the end of the file is missing: it was read up to the last complete batch")
-    for problem in ignored.problems[:5] if ignored else ():
-        where = f"line {problem.line}: " if problem.line and not problem.message.startswith("line ") else ""
-        out.print(f"  skipped: {where}{show.plain(problem.message)}", style="yellow")
-    for anomaly in result.anomalies[:5]:
-        where = f" (key {show.plain(anomaly.key)})" if anomaly.key is not None else ""
-        out.print(f"  {show.plain(anomaly.type)}{where}: {show.plain(anomaly.message)}")
-        for index in anomaly.ops:
-            out.print(f"      {show.plain(_event_line(history, index))}", style="dim")
+        rows.append(Row("", "the end of the file is missing: it was read up to the last complete batch"))
+    if lenient:
+        rows += _skipped(lenient)
+    for anomaly in map(anomaly_of, document["anomalies"][:_LISTED_MAX]):
+        where = f" (key {anomaly.key})" if anomaly.key is not None else ""
+        rows.append(Row("", f"{anomaly.type}{where}: {anomaly.message}", detail=Detail.TEXT))
+        rows += [Row("    ", Span(_event_line(history, index), "quiet"), detail=Detail.TEXT) for index in anomaly.ops]
+    result = f"{document['ops']} operations, {model}: {document['why']}"
+    answers = {"pass": f"The history satisfies {model}", "fail": f"The history violates {model}"}
+    answer = answers.get(document["verdict"], f"Inconclusive: {model} could not be decided")
+    headline = [Span(result, detail=Detail.TEXT), Span(answer, detail=Detail.PAGE)]
+    lead = [Span(f"{result}; checked in ", detail=Detail.PAGE), Span(f"{document['seconds']:.3f} s")]
+    return Outline(f"check {name}", document["verdict"], headline, lead, [Section("", rows, id="notes")])
+
+
+def _skipped(lenient: ConcessionsDocument) -> Iterator[Row]:
+    totals = (
+        f"--lenient skipped completions without an invocation: {lenient['strays']:,}; skipped operations that the "
+        f"model does not allow: {lenient['operations']:,}; treated as never completed: {lenient['unanswered']:,}; "
+        f"replaced decreasing timestamps with the order of events: {lenient['times_back']:,}"
+    )
+    yield Row("", totals, detail=Detail.PAGE)
+    for place, problem in enumerate(lenient["problems"]):
+        line, message = problem["line"], problem["message"]
+        where = f"line {line}: " if line and not message.startswith("line ") else ""
+        text = [Span(where + message), Span(f" (event {problem['event']})", "quiet", detail=Detail.PAGE)]
+        yield Row.labelled("skipped", text, detail=Detail.ALL if place < _LISTED_MAX else Detail.PAGE)
 
 
 def _event_line(history: History, index: int) -> str:

@@ -5,16 +5,17 @@ import json
 import sys
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
 from splitbrain.harness.basics import invocation, plugins
+from splitbrain.harness.basics.outline import Detail, Outline, Row, Section, Span, Table, Text
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.cli.options import limit_s
-from splitbrain.harness.documents.commands import LostTask
+from splitbrain.harness.documents.commands import BugSearches, LostTask, SelftestDocument
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.selftest import selftest
 from splitbrain.harness.selftest.selftest import BugRow, Scorecard, Task, TrialRow
@@ -61,50 +62,59 @@ def run_selftest(
     if as_json:
         echo(json.dumps(card.to_json()))
     else:
-        _show(card)
+        show.draw(outline(card.to_json()))
     for page in pages:
         with saving():
-            plugins.load("outputs", "selftest")(page, card.to_json())
+            plugins.load("outputs", "selftest")(page, outline(card.to_json()))
             echo(f"splitbrain: wrote {page}", err=True)
     return card.verdict.exit_code
 
 
-def _show(card: Scorecard) -> None:
+def outline(document: SelftestDocument) -> Outline:
+    """Returns the answer, what is wrong, and a row for each planted bug and each trial of a correct store."""
+    counts = ("runs", "pass", "fail", "inconclusive", "error")
+    bugs = Table(
+        ("store", "bug", "found", "seeds", "virtual s", "wall s", "faults", "workload", "found as"),
+        list(map(_bug_row, document["bugs"])),
+    )
+    trials = Table(
+        ("store", "trial", "workload", "faults", *counts, "wall s per run"),
+        [
+            [row["target"], str(row["trial"]), row["workload"], ", ".join(row["nemeses"]) or "none"]
+            + [f"{row[name]:,g}" for name in ("runs", "pass", "fail", "inconclusive", "error", "wall_s")]
+            for row in document["stores"]
+        ],
+    )
+    blocks = [
+        Section("what is wrong", [Row("", problem) for problem in _problems(document)], id="wrong"),
+        Section("planted bugs", [bugs], id="bugs"),
+        Section("correct stores", [trials], id="correct"),
+    ]
+    return Outline("selftest", document["verdict"], document["told"], f"{document['wall_s']:,.1f} s", blocks)
 
-    out = show.console()
-    if not out.is_terminal:
-        out.width = 200  # wrapped columns would be hard to search in a log
-    out.print(f"{show.verdict(card.verdict.value)}  {card.summary()}; {card.wall_s:.1f} s")
-    if card.bugs:
-        table = show.table("store", "bug", "found", "seeds", "virtual s", "wall s", "faults", "workload", "found as")
-        for row in card.bugs:
-            one = row["example"]
-            table.add_row(
-                show.plain(row["target"]),
-                show.plain(row["bug"]),
-                f"{row['found']}/{row['hunts']}",
-                "-" if row["median_seeds"] is None else f"{row['median_seeds']:g}",
-                f"{row['virtual_s']:g}",
-                f"{row['wall_s']:g}",
-                show.plain(", ".join(one["nemeses"])) if one else "-",
-                show.plain(one["workload"]) if one else "-",
-                show.plain(one["anomaly"]) if one else "not found",
-            )
-        out.print(table)
-    if card.trials:
-        table = show.table("correct store", "workload", "faults", "runs", *Verdict, "seconds per run")
-        for trial in (row.to_json() for row in card.trials):
-            table.add_row(
-                show.plain(trial["target"]),
-                show.plain(trial["workload"]),
-                show.plain(", ".join(trial["nemeses"])),
-                str(trial["runs"]),
-                *(str(trial[verdict.value]) for verdict in Verdict),
-                f"{trial['wall_s']:g}",
-            )
-        out.print(table)
-    for lost in card.lost:
-        out.print(f"crashed: {show.plain(lost['name'])}: {show.plain(lost['why'])}")
+
+def _bug_row(row: BugSearches) -> list[Text]:
+    example = row["example"]
+    return [
+        row["target"],
+        [row["bug"], Span(row["story"], "note", detail=Detail.PAGE)],
+        f"{row['found']}/{row['hunts']}",
+        "-" if row["median_seeds"] is None else f"{row['median_seeds']:g}",
+        f"{row['virtual_s']:g}",
+        f"{row['wall_s']:g}",
+        ", ".join(example["nemeses"]) if example else "-",
+        example["workload"] if example else "-",
+        example["anomaly"] if example else Span("not found", "bad"),
+    ]
+
+
+def _problems(document: SelftestDocument) -> Iterator[str]:
+    for bug in document["bugs"]:
+        if missed := bug["hunts"] - bug["found"]:
+            searches = "1 search" if bug["hunts"] == 1 else f"{bug['hunts']} searches"
+            yield f"{bug['target']} {bug['bug']}: not found in {missed} of {searches}"
+    yield from (f"{row['target']} trial {row['trial']}: {why}" for row in document["stores"] for why in row["whys"])
+    yield from (f"crashed: {task['name']}: {task['why']}" for task in document["lost"])
 
 
 class Progress(Ticker):

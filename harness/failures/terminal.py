@@ -3,12 +3,12 @@
 
 import math
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.basics import process
-from splitbrain.harness.basics.outline import Row, words
+from splitbrain.harness.basics.outline import Block, Outline, Row, Section
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.process import termination_as_interrupt
 from splitbrain.harness.basics.text import printable
@@ -22,8 +22,6 @@ from splitbrain.harness.terminal.progress import Ticker, replay_for_messages
 from splitbrain.harness.terminal.show import print_row
 
 if TYPE_CHECKING:
-    from rich.console import Console
-
     from splitbrain.harness.batch.failure_identity import KnownFailure
     from splitbrain.harness.documents.run import Finding
     from splitbrain.harness.failures.record import Explanation
@@ -50,11 +48,9 @@ def show_run(outcome: Outcome, *, verbose: bool = False, without_faults: str = "
         out = show.console()
         if unconnected := outcome.unconnected:
             print_row(out, "[bold yellow]warning:[/] ", show.plain(unconnected.text))
-        print_row(out, f"{show.verdict(Verdict.FAIL.value)}  ", f"[bold]{show.plain(finding['headline'])}[/]")
-        print_rows(out, cause.finding_rows(finding))
-        if not verbose:
-            print_rows(out, _about_run(outcome, finding))
-        print_rows(out, cause.next_rows(finding))
+        about = [] if verbose else _about_run(outcome, finding)
+        rows = [*cause.finding_rows(finding), *about, *cause.next_rows(finding)]
+        show.draw(Outline("", Verdict.FAIL.value, finding["headline"], "", rows))
     if verbose:
         out.print()
         show.outcome(outcome)
@@ -65,22 +61,14 @@ def show_explanation(explanation: Explanation, folder: RunFolder, failure: Known
     from splitbrain.harness.explaining.finding import Findings
     from splitbrain.harness.failures.findings import presented
 
-    out = show.console()
-    report = folder.report
-    if finding := Findings.read(folder).leading(failure.claim, failure.matches):
-        finding = presented(folder, finding)
-        report = RunFolder(folder.path / finding.get("smallest", "")).report
-        print_row(out, f"{show.verdict(Verdict.FAIL.value)}  ", f"[bold]{show.plain(finding['headline'])}[/]")
-        print_rows(out, cause.finding_rows(finding))
-        out.print()
-    print_rows(out, (Row("", sentence) for sentence in explanation.sentences))
-    print_rows(out, (Row("  | ", f"{line.source}: {line.text}") for line in explanation.lines))
-    print_rows(out, [Row.labelled("report", str(report), is_copied=True)])
-
-
-def print_rows(out: Console, rows: Iterable[Row]) -> None:
-    for row in rows:
-        print_row(out, f"  {show.plain(row.head)}", show.plain(words(row.text)), is_copied=row.is_copied)
+    finding = Findings.read(folder).leading(failure.claim, failure.matches)
+    finding = finding and presented(folder, finding)
+    report = RunFolder(folder.path / finding.get("smallest", "")).report if finding else folder.report
+    measured = [Row("", sentence) for sentence in explanation.sentences]
+    measured += [Row.quoted(f"{line.source}: {line.text}") for line in explanation.lines]
+    measured.append(Row.labelled("report", str(report), is_copied=True))
+    blocks: list[Block] = [*(cause.finding_rows(finding) if finding else ()), Section("", measured)]
+    show.draw(Outline("", Verdict.FAIL.value if finding else "", finding["headline"] if finding else "", "", blocks))
 
 
 def _about_run(outcome: Outcome, finding: Finding) -> Iterator[Row]:

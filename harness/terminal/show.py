@@ -103,7 +103,8 @@ def draw(whole: Outline, *, verbose: bool = False) -> None:
     """Prints an outline: its verdict and its headline on the first line, and then its blocks."""
     out, shown = console(), whole.at(Detail.VERBOSE if verbose else Detail.BRIEF)
     totals = f" ({_markup(shown.lead)})" if shown.lead else ""
-    print_row(out, shown.verdict and f"{verdict(shown.verdict)}  ", f"[bold]{_markup(shown.headline)}[/]{totals}")
+    if shown.headline:
+        print_row(out, shown.verdict and f"{verdict(shown.verdict)}  ", f"[bold]{_markup(shown.headline)}[/]{totals}")
     for place, block in enumerate(shown.blocks):
         is_apart = isinstance(block, Section) and (place or block.is_apart)
         if is_apart or _borders_on_title(shown.blocks, place):

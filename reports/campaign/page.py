@@ -6,10 +6,8 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
-from markupsafe import Markup
-
 from splitbrain.harness.basics.files import write
-from splitbrain.harness.basics.outline import Block, Chart, Detail, Outline, Row, Section, Span
+from splitbrain.harness.basics.outline import Block, Detail, Outline, Row, Section, Span
 from splitbrain.harness.campaign import summary, tables
 from splitbrain.harness.documents.campaign import CampaignDocument, IsolationRow
 from splitbrain.harness.search.profile import Profile
@@ -17,10 +15,11 @@ from splitbrain.reports import markdown
 from splitbrain.reports.campaign import diagram
 from splitbrain.reports.campaign.system import System
 from splitbrain.reports.campaign.tallies import Grid, entries
-from splitbrain.reports.outline import page
-from splitbrain.reports.page import environment
+from splitbrain.reports.outline import macro_chart, page
 
 STYLE = "campaign/campaign.css"
+
+_MARKS, _DIAGRAM = "campaign/marks.html.j2", "campaign/diagram.html.j2"
 
 _TARGETS_MAX = 40
 
@@ -68,7 +67,7 @@ def illustrated(document: CampaignDocument) -> Outline:
     """Returns the outline of a campaign with the pictures of its first targets."""
     numbers = {failure["fingerprint"]: number for number, failure in enumerate(summary.listed_failures(document), 1)}
     names = tables.targets_of(document)
-    pictures: list[Block] = [_chart("marks", "shapes")]
+    pictures: list[Block] = [macro_chart(_MARKS, "shapes")]
     for number, name in enumerate(names[:_TARGETS_MAX], 1):
         pictures += _pictures(document, name, f"target-{number}", numbers)
     if others := names[_TARGETS_MAX:]:
@@ -82,16 +81,12 @@ def _pictures(document: CampaignDocument, name: str, anchor: str, numbers: Mappi
     experiments = entries(account["each"]) if account else []
     system = System(anchor, Profile.from_json(document.get("profiles", {}).get(name)) or Profile(), experiments)
     card = {"width": diagram.WIDTH, "row": diagram.ROW}
-    picture = _chart("diagram", "system", name, diagram.diagram(system), system.whole, card, bool(account))
+    picture = macro_chart(_DIAGRAM, "system", name, diagram.diagram(system), system.whole, card, bool(account))
     note = Row("", Span(_CAUTION if account else _NO_ACCOUNT, "note"))
     yield Section(f"the system{of_target}", [picture, note], id=anchor)
     if experiments:
         grid = Grid.of("Fault", experiments, lambda entry: (entry.fault, entry.claim))
-        claims = _chart("marks", "grid", grid, f"Faults and claims of {name}", numbers)
+        claims = macro_chart(_MARKS, "grid", grid, f"Faults and claims of {name}", numbers)
         yield Section(f"faults and claims{of_target}", [claims], caption=_ABOUT_CLAIMS, id=f"{anchor}-claims")
-        places = _chart("marks", "places", system.parts, numbers)
+        places = macro_chart(_MARKS, "places", system.parts, numbers)
         yield Section(f"places{of_target}", [places], caption=_ABOUT_PLACES, id=f"{anchor}-places")
-
-
-def _chart(template: str, macro: str, *arguments: object) -> Chart:
-    return Chart(Markup(getattr(environment().get_template(f"campaign/{template}.html.j2").module, macro)(*arguments)))

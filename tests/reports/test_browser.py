@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.traffic.messages import Fate
-from splitbrain.reports import check, selftest
+from splitbrain.reports import outline
 from splitbrain.reports.compare import comparison
 from splitbrain.reports.data import RunData
 from splitbrain.reports.html import save
@@ -18,6 +18,7 @@ from tests.checkers.lines import history
 from tests.reports.chromium import Chromium
 from tests.reports.synthetic import failing, passing, schedule
 from tests.reports.test_check_page import document
+from tests.reports.test_check_page import page as check_page
 from tests.reports.test_compare import compared
 from tests.reports.test_cycles import WRITE_SKEW
 from tests.reports.test_html import HOSTILE, hostile_run
@@ -39,8 +40,8 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     save(failing(), made["failing"])
     save(talkative(), made["heard"])
     judged = history(WRITE_SKEW)
-    made["check"].write_text(check.page("mine.edn", document(judged), judged), encoding="utf-8")
-    made["selftest"].write_text(selftest.page(selftested()), encoding="utf-8")
+    made["check"].write_text(check_page("mine.edn", document(judged), judged), encoding="utf-8")
+    made["selftest"].write_text(outline.page(selftested()), encoding="utf-8")
     made["compare"].write_text(comparison(compared(2)), encoding="utf-8")
     made["many"].write_text(comparison(compared(6)), encoding="utf-8")
     return made

@@ -6,19 +6,21 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.errors import RecordingError, UsageError
+from splitbrain.harness.basics.outline import Outline
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.cli.selftest import outline
 from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.documents.commands import DetectionDocument
 from splitbrain.harness.selftest.selftest import BugRow, BugSearch, Scorecard, TrialRow
-from splitbrain.reports.selftest import BEGIN, END, markdown, page, write_selftest
+from splitbrain.reports.outline import page
+from splitbrain.reports.selftest import BEGIN, END, markdown, write_selftest
 from tests.harness.selftest.test_scorecard import run_with
 from tests.reports.markup import parse
 
 HOSTILE = "<script>alert(1)</script>\u202e|`x`\n![a](http://b)"
 
 
-def document(*more: Any, lost: Any = (), bug: str = "loses-writes", story: str = "forgets writes") -> dict[str, Any]:
-    """What `selftest --json` prints."""
+def document(*more: Any, lost: Any = (), bug: str = "loses-writes", story: str = "forgets writes") -> Outline:
     found = DetectionDocument(
         seeds=3,
         seed=2,
@@ -30,44 +32,24 @@ def document(*more: Any, lost: Any = (), bug: str = "loses-writes", story: str =
     )
     searched = BugRow("store", Bug(bug, story, ()), [BugSearch(found, 3, 36, 1.5)])
     clean = TrialRow("store", 1, "register", ("kill", "packet"), [run_with(Verdict.PASS)])
-    return Scorecard([searched, clean, *more], list(lost), 12.3).to_json()
+    return outline(Scorecard([searched, clean, *more], list(lost), 12.3).to_json())
 
 
-def test_both_tables_are_written() -> None:
-    text = markdown(document())
-    assert "| store | loses-writes | kill, packet | register | 3 | 36 | 1.5 | stale-read |" in text
-    assert "| store | 1 | register | kill, packet | 1 | 1 | 0 | 0 | 0 | 0.25 |" in text
-    assert text.startswith(f"{BEGIN}\n\n**pass**: 1 of 1 planted bugs were found")
-
-
-def test_the_page_tells_the_same() -> None:
-    read = parse(page(document()))
-    cells = [" ".join(cell.text.split()) for cell in read.one("section", id="bugs").one("tbody").all("td")]
-    assert cells == ["loses-writes", "forgets writes", "stale-read", "register; kill, packet", "3", "36", "1.5"]
-    cells = [" ".join(cell.text.split()) for cell in read.one("section", id="correct").one("tbody").all("td")]
-    assert cells == ["1", "register", "kill, packet", "1", "1", "0", "0", "0"]
-
-
-def test_what_is_wrong_is_told_in_both() -> None:
+def with_problems() -> Outline:
     missed = BugRow("store", Bug("hidden", "cannot be seen", ()), [BugSearch(None, 50, 600, 60)])
     blamed = TrialRow("other", 2, "set", (), [run_with(Verdict.FAIL, seed=4, why="lost 3")])
     lost = {"name": "store: a task", "why": "its process was ended by SIGKILL", "traceback": ""}
-    told = document(missed, blamed, lost=[lost])
-    wrong = [
-        ("store hidden", "not found in 1 of 1 search"),
-        ("other trial 2", "seed 4: promise: lost 3"),
-        ("store: a task", "its process was ended by SIGKILL"),
-    ]
-    text = markdown(told)
-    assert all(f"- {where}: {why}\n" in text for where, why in wrong)
-    rows = parse(page(told)).one("section", id="wrong").one("tbody").all("tr")
-    assert [(row.one("th").text, row.one("td").text) for row in rows] == wrong
+    return document(missed, blamed, lost=[lost])
+
+
+def test_the_page_adds_the_story_of_each_bug() -> None:
+    assert parse(page(document())).one("td", **{"data-label": "Bug"}).text == "loses-writes forgets writes"
 
 
 def test_whatever_a_plugin_calls_its_bugs_it_stays_text() -> None:
     told = document(bug=HOSTILE, story=HOSTILE)
     row = next(line for line in markdown(told).splitlines() if "alert" in line)
-    assert row.count("|") - row.count("\\|") == 9, "no cell more than there are columns"
+    assert row.count("|") - row.count("\\|") == 10, "no cell more than there are columns"
     assert "\\<script\\>" in row
     assert "\u202e" not in row
     text = page(told)

@@ -48,7 +48,7 @@ def break_plugins(monkeypatch: pytest.MonkeyPatch, *names: str) -> None:
         "explaining.runs.retrace_messages",
         "running.maelstrom.program_notes",
         "running.assessment.with_node_errors",
-        "failures.terminal.print_rows",
+        "terminal.show.draw",
     ],
 )
 def test_a_run_whose_explanation_fails(

@@ -22,6 +22,7 @@ from tests.harness.campaign.accounts import DRIFT, STEPS, answer, kill, run_with
 from tests.harness.campaign.runs import ERROR, FAIL, UNSURE, ran
 from tests.harness.campaign.situations.test_situation_table import CALL, LOSSY, measured
 from tests.reports import answers
+from tests.reports.test_selftest_page import with_problems
 
 FOLDER = Path(__file__).with_name("screens")
 
@@ -121,6 +122,7 @@ SCREENS: dict[str, Callable[[], str]] = {
     "campaign-inconclusive.txt": lambda: campaign_screen(_searched(ran(1, UNSURE, doubt="nothing was served"))),
     "campaign-two-targets.txt": lambda: campaign_screen(_two_targets()),
     "campaign-costs.txt": lambda: campaign_screen(_costs()),
+    "selftest.txt": lambda: printed(with_problems()),
     "gate.txt": lambda: printed(gate.outline(_gate())),
     "gate-markdown.txt": lambda: markdown(_gate()),
 }
