@@ -311,6 +311,7 @@ def _reasons(found: CampaignDocument) -> Iterator[Sequence[Text]]:
 
 def _unchecked(claims: Sequence[ClaimName]) -> Text:
     first, *others = (f"{claim['target']}: {printed_checker_name(claim['claim'])}" for claim in claims)
+    others = [other.removeprefix(f"{claims[0]['target']}: ") for other in others]
     reason = "a claim needs a run that has its workload, and only faults that it covers"
     return [
         f"not checked: {first}",
@@ -377,13 +378,14 @@ def _experiments(found: CampaignDocument) -> str:
 
 
 def _runs(found: CampaignDocument) -> str:
-    counts = {one.value: found["verdicts"][one.value] + found["measuring"]["verdicts"][one.value] for one in Verdict}
-    text = ", ".join(f"{count} {verdict}" for verdict, count in reversed(counts.items()) if count) or "none"
-    if measuring := found["measuring"]["runs"]:
-        text += f"; {measuring} of them measured the system"
+    counts = ((found["verdicts"][verdict.value], verdict.value) for verdict in reversed(Verdict))
+    text = ", ".join(f"{count} {verdict}" for count, verdict in counts if count) or "none in the search"
+    if measuring := found["measuring"]["runs"]:  # many of them judge no claim, so their verdicts would mislead
+        text += f", after {runs_in_words(measuring)} to measure the system"
     if unrecorded := found["measuring"].get("unrecorded"):
-        text += f"; {runs_in_words(unrecorded)} more only measured it"
-    text += f"; {found['cpu_s']:.1f} s of CPU"
+        text += f" and {unrecorded} unrecorded"
+    if found["cpu_s"]:
+        text += f"; {found['cpu_s']:.1f} s of CPU"
     if (total := found["total"])["calls"] > 1:
         text += f"; {runs_in_words(total['runs'] + total.get('measuring', 0))} including those of earlier commands"
     return text
