@@ -45,7 +45,10 @@ def _pictures(document: CheckDocument, history: History) -> Iterator[Block]:
     yield chart("operations.html.j2", series=counted, outcomes=OUTCOME_LOOKS)
     order = "" if history.has_times else " The history has no times, so the order of its events is used."
     statistics = Table(("name", "value"), flatten(document.get("stats") or {}))
-    facts = [Row("", f"{count(len(history), 'event')}.{order}"), Section("all statistics", [statistics], look="folded")]
+    facts: list[Block] = [
+        Row("", f"{count(len(history), 'event')}.{order}"),
+        Section("all statistics", [statistics], look="folded"),
+    ]
     yield Section("input", facts, id="judged")
 
 

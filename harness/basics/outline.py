@@ -58,12 +58,14 @@ class Span(NamedTuple):
     detail: Detail = Detail.ALL
 
 
-Text = str | Span | list[str | Span] | list[Span]
-"""The parts of a list follow each other without spaces."""
+Text = str | Span | Sequence[str | Span]
+"""The parts of a sequence follow each other without spaces."""
 
 
 def spans(text: Text) -> list[Span]:
-    parts = text if isinstance(text, list) else [text]
+    if isinstance(text, Span):
+        return [text]
+    parts = [text] if isinstance(text, str) else text
     return [Span(part) if isinstance(part, str) else part for part in parts]
 
 

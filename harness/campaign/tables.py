@@ -91,16 +91,17 @@ def costs(found: CampaignDocument, runs_root: Path, *, is_short: bool) -> Iterat
 
 
 def isolation_tables(rows: Sequence[IsolationRow], runs_root: Path) -> Iterator[Section]:
+    def proven(headings: Sequence[str], cells: Rows, columns: Sequence[int]) -> list[Block]:
+        return [_table(headings, cells, columns, "isolation"), *_proofs(headings, cells, runs_root)]
+
+    caution = ", which is evidence and not proof. An anomaly is a failure only if the level forbids it."
+    caption = [Span(isolation.ISOLATION_CAPTION), Span(caution, detail=Detail.PAGE)]
     for number, (target, cells) in enumerate(isolation.tables_by_target(rows).items(), 1):
-        headings, caption = isolation.ISOLATION_HEADINGS, isolation.ISOLATION_CAPTION
-        caution = Span(", which is evidence and not proof. An anomaly is a failure only if the level forbids it.")
-        blocks = [_table(headings, cells, _ISOLATION_ORDER, "isolation"), *_proofs(headings, cells, runs_root)]
-        about = [caption, caution._replace(detail=Detail.PAGE)]
-        yield Section(f"isolation of {target}", blocks, caption=about, id=f"isolation-{number}")
+        blocks = proven(isolation.ISOLATION_HEADINGS, cells, _ISOLATION_ORDER)
+        yield Section(f"isolation of {target}", blocks, caption=caption, id=f"isolation-{number}")
     for target, cells in isolation.phenomena_by_target(rows).items():
-        headings, caption = isolation.PHENOMENA_HEADINGS, isolation.PHENOMENA_CAPTION
-        blocks = [_table(headings, cells, range(len(headings)), "isolation"), *_proofs(headings, cells, runs_root)]
-        yield Section(f"phenomena of {target}", blocks, caption=caption)
+        blocks = proven(isolation.PHENOMENA_HEADINGS, cells, range(len(isolation.PHENOMENA_HEADINGS)))
+        yield Section(f"phenomena of {target}", blocks, caption=isolation.PHENOMENA_CAPTION)
 
 
 def _situations(table: situations.Table, runs_root: Path) -> Iterator[Block]:

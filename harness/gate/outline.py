@@ -40,7 +40,7 @@ def outline(found: GateDocument) -> Outline:
         Row("", f"{_where(entry)}: {wording.entry_name(entry)}: {wording.entry_status(entry)}")
         for entry in found["baseline"]
     ]
-    blocks = [
+    blocks: list[Block] = [
         Section("", [Table(headings, list(map(_case, cases)), is_list=True)], id="claims"),
         Section("other reasons against a pass", objections),
         *(_violation(case, shown, number) for number, (case, shown) in enumerate(violated, 1)),
@@ -55,7 +55,7 @@ def outline(found: GateDocument) -> Outline:
 
 
 def _totals(found: GateDocument) -> Text:
-    counts = Counter(case["verdict"] for case in found["cases"])
+    counts = Counter[str](case["verdict"] for case in found["cases"])
     verdicts = ", ".join(f"{counts[verdict]} {verdict}" for verdict in _EXAMPLES if counts[verdict])
     if any(case.get("tolerated") for case in found["cases"]):
         verdicts += " (inconclusive claims are only warnings)"

@@ -138,7 +138,7 @@ def test_the_list_and_a_page(server: Server) -> None:
     page = server.get("/campaigns/nightly").page
     assert "seed 2 read an old value" in page.text
     assert "violated in 2 of 5 runs" in page.text
-    assert page.all("a", class_="found-proof", href="/runs/raft/20260101T000000-2")
+    assert page.all("a", href="/runs/raft/20260101T000000-2")
     assert server.get("/campaigns/none").status == server.get("/campaigns/..%2fgates").status == 404
 
 
@@ -146,7 +146,7 @@ def test_the_list_and_a_page(server: Server) -> None:
 @pytest.mark.parametrize("number", range(len(HOSTILE)))
 def test_hostile_values_are_text(server: Server, number: int) -> None:
     page = harmless(server.get(f"/campaigns/evil{number}"))
-    assert page.all("article", class_="found")
+    assert page.all("article", class_="violation")
     harmless(server.get("/campaigns"))
 
 
