@@ -18,7 +18,7 @@ import pytest
 from splitbrain.harness.batch.evidence import Rate
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.campaign.results import document
-from splitbrain.harness.compare import tables
+from splitbrain.harness.compare import view
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.comparison import ComparisonDocument
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -393,9 +393,11 @@ def test_the_record_of_a_database_keeps_its_phenomena_and_its_lack_of_faults() -
 
 def test_a_comparison_keeps_its_failovers_and_its_outages() -> None:
     targets = reading.read(ComparisonDocument, SEVENTH / "comparison.json")["targets"]
-    table = tables.markdown(targets, "")
-    assert "| 1 | at least 1.36 s |" in table
-    assert "| not measured | at least 570 ms |" in table
+    shown = [view.figures_of(column) for column in targets.values()]
+    assert [(one.get("failovers"), one["longest outage of writes"]) for one in shown] == [
+        ("1", "at least 1.4 s"),
+        (None, "at least 570 ms"),
+    ]
 
 
 of_the_eighth = pytest.mark.parametrize("folder", [EIGHTH], indirect=True, ids=lambda path: path.name)

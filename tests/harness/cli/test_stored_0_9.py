@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from splitbrain.reports.examples import write_examples
+from splitbrain.reports.compare import write_comparison
 
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.comparison import ComparisonDocument
@@ -101,7 +101,7 @@ def test_a_baseline_keeps_its_entry(folder: Path) -> None:
 
 def test_a_comparison_of_several_workloads_gets_its_page(folder: Path) -> None:
     document = reading.read(ComparisonDocument, folder / "comparison.json")
-    page = write_examples(document, ["raft", "multi-leader"], "", folder).read_text(encoding="utf-8")
+    page = write_comparison(document, folder).read_text(encoding="utf-8")
     assert [example["workload"] for example in document["examples"]] == ["bank", "timeline"]
     assert all(example["answer"] in html.unescape(page) for example in document["examples"])
 

@@ -14,6 +14,7 @@ from splitbrain.harness.batch.attempts import try_plan
 from splitbrain.harness.batch.judged_run import Keep, run_and_judge
 from splitbrain.harness.compare import runs
 from splitbrain.harness.explaining.runs import execute
+from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running import corrections
 from splitbrain.harness.running.corrections import CORRECTIONS, Correction
@@ -61,7 +62,7 @@ def test_a_new_step_reaches_every_command(
     model = {"linearizable": "linearizable", "converges": "eventual"}[claim]
 
     def verdicts() -> dict[str, Verdict]:
-        outcome = execute(runs.with_models(plan(claim)), tmp_path, with_replay=False)
+        outcome = execute(runs.Meter(resolve(plan(claim))).experiment, tmp_path, with_replay=False)
         return {
             "run and replay": outcome.verdict,
             "check": conclude(outcome.experiment, outcome.folder).verdict,
@@ -78,7 +79,7 @@ def test_a_new_step_reaches_every_command(
 
 def test_a_withdrawn_violation_refutes_no_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(corrections, "CORRECTIONS", (Correction("New", withdrawing), *CORRECTIONS))
-    outcome = execute(runs.with_models(plan("converges")), tmp_path, with_replay=False)
+    outcome = execute(runs.Meter(resolve(plan("converges"))).experiment, tmp_path, with_replay=False)
     against, _ = evidence.objections_of_run(outcome, ["linearizable"])
     assert [(claim.verdict, claim.why) for claim in against.claims] == [(Verdict.INCONCLUSIVE, WHY)]
 
@@ -97,7 +98,7 @@ def test_a_baseline_grants_no_pass_that_the_run_forbids(tmp_path: Path, monkeypa
 def test_a_stop_for_a_withdrawn_violation_leaves_no_pass(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(corrections, "CORRECTIONS", (Correction("New", withdrawing), *CORRECTIONS))
     stopping = plan("linearizable", "converges", stop_on_violation=True)
-    outcome = execute(runs.with_models(stopping), tmp_path, with_replay=False)
+    outcome = execute(runs.Meter(resolve(stopping)).experiment, tmp_path, with_replay=False)
     for judged in (outcome, conclude(outcome.experiment, outcome.folder)):
         assert judged.stats["stopped"].get("unconfirmed")
         assert [claim.verdict for claim in judged.claims] == [Verdict.INCONCLUSIVE] * 2
@@ -106,7 +107,7 @@ def test_a_stop_for_a_withdrawn_violation_leaves_no_pass(tmp_path: Path, monkeyp
 
 @pytest.mark.system
 def test_check_keeps_the_quota_that_has_withheld_a_pass(tmp_path: Path) -> None:
-    outcome = execute(runs.with_models(plan("converges")), tmp_path, with_replay=False)
+    outcome = execute(runs.Meter(resolve(plan("converges"))).experiment, tmp_path, with_replay=False)
     keep(replace(outcome, stats={**outcome.stats, "quota": {"name": "log", "node": "n1"}}), with_report=False)
     [claim] = conclude(outcome.experiment, outcome.folder).claims
     assert (claim.verdict, claim.why) == (Verdict.INCONCLUSIVE, "a quota ended the run")

@@ -11,7 +11,7 @@ from unittest.mock import Mock, patch
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
-from splitbrain.harness.compare.pooling import pooled
+from splitbrain.harness.compare.findings import Runs
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.attempts import try_plan
@@ -159,7 +159,7 @@ def test_all_commands_agree_on_the_same_runs(runs: list[Drawn]) -> None:
     assert reproduction.verdict is expected(shown["pass"] > 0)
     assert Counter(run.result.verdict for run in reproduction.repaired) == counts
 
-    compared = pooled("raft", [json_columns(outcome) for outcome in outcomes])
+    compared = Runs([json_columns(outcome) for outcome in outcomes], []).to_json("raft")
     assert (compared["verdict"], compared["is_outage"]) == (expected(not shown["thin"]), shown["outage"] > 0)
 
 
