@@ -7,15 +7,13 @@ takes longer gets half of that tenth, and is then stopped. The other half is for
 import logging
 import math
 from collections import defaultdict, deque
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from itertools import takewhile
 from statistics import median
-from typing import Any
 
 from splitbrain.harness.basics import invocation
-from splitbrain.harness.basics.process import Cost, CpuMeter
-from splitbrain.harness.batch.pool import Done, Pool, StopsTasks, Task, local_processors, performing
+from splitbrain.harness.basics.process import Cost, CpuMeter, report_worker_cpu
+from splitbrain.harness.batch.pool import Done, Pool, local_processors
 from splitbrain.harness.plans.plan import Plan
 
 _log = logging.getLogger("splitbrain")
@@ -38,11 +36,10 @@ _LONG_RUN = 3.0
 
 @dataclass(frozen=True, slots=True)
 class _Begun:
-    """A run in progress. `at_s` is the wall time that the budget had used when it began."""
+    """A run in progress."""
 
     tag: object
     plan: Plan
-    at_s: float
     estimate: Cost
     cpu_limit_s: float
 
@@ -55,7 +52,7 @@ class Budget:
         reserved: What is held back for work that follows the runs, such as a replay.
         overtime: What the runs may use beyond the limit, for as long as the caller leaves it set.
         made_up_s_max: The most wall time that is added because a busy machine has left the command less than one core.
-        is_exhausted: Set by a caller whose next run does not fit, and who therefore needs no further plans.
+        is_exhausted: Set by the runner if the next run does not fit, so that the command needs no further plans.
     """
 
     def __init__(self, wall_s: float = math.inf, cpu_s: float = math.inf, *, may_include_start: bool = True) -> None:
@@ -154,7 +151,7 @@ class Budget:
         return self._cpu_limit_s(estimate, pool) > estimate.cpu_s
 
     def begin(self, tag: object, plan: Plan, pool: Pool) -> float:
-        """Notes that the caller is about to begin an admitted run as the task `tag`.
+        """Notes that the runner is about to begin an admitted run as the task `tag`.
 
         Returns the CPU time after which a simulation should end by itself, so that its history is still judged.
         """
@@ -162,7 +159,7 @@ class Budget:
             return math.inf
         estimate = self.estimates.of(plan)
         cpu_limit_s = self._cpu_limit_s(estimate, pool)
-        self._begun.append(_Begun(tag, plan, self.used.wall_s, estimate, cpu_limit_s))
+        self._begun.append(_Begun(tag, plan, estimate, cpu_limit_s))
         # A simulation uses one core, so it needs at least as much wall time.
         return min(cpu_limit_s, (self._end - self.used).wall_s)
 
@@ -174,24 +171,14 @@ class Budget:
         available_s = left_s - sum(run.cpu_limit_s for run in self._begun)
         return min(available_s, max(available_s / pool.free, _LONG_RUN * estimate.cpu_s))
 
-    def results(
-        self, pool: Pool, begin_next: Callable[[], bool], waits: Callable[[], object] = lambda: None
-    ) -> Iterator[Done]:
-        """Works like `Pool.results`, but stops the tasks at the end of the budget."""
-        while True:
-            while pool.free > 0 and begin_next():
-                pass
-            waits()
-            if not pool.busy:
-                return
-            yield from self.wait(pool)
-
     def wait(self, pool: Pool) -> Iterator[Done]:
         """Waits until a task of a busy pool has ended or was stopped, and yields the tasks that have."""
         has_ended = False
         while not has_ended and pool.busy:
-            for done in pool.finished(self._watch(pool) if self.is_limited else None):
+            for done in pool.done(self._watch(pool) if self.is_limited else None):
                 has_ended = True
+                if not pool.reports_cpu_time:
+                    report_worker_cpu(done.result.cpu_s if done.result else 0.0)
                 self._settle(done)
                 yield done
 
@@ -203,20 +190,14 @@ class Budget:
         """Frees what the runs that have ended with their pool were expected to need."""
         self._begun.clear()
 
-    def perform(self, tasks: Iterable[Task], workers: int) -> Generator[Any]:
-        """Works like `pool.perform`, for tasks that have no plan. Those that are stopped yield nothing."""
-        yield from performing(takewhile(lambda _: self.within(), tasks), workers, self.results)
-
     def _watch(self, pool: Pool) -> float:
         """Stops the tasks if they have reached the limit. Returns how long they may be left alone."""
         left = self._stop - self.used
         self._running_cpu_s = pool.running_cpu_s() if math.isfinite(left.cpu_s) else 0.0
         safe_s = min(left.wall_s, (left.cpu_s - self._running_cpu_s) / local_processors())
         if safe_s <= 0:
-            if isinstance(pool, StopsTasks):
+            if not self._has_stopped_runs:
                 pool.stop()
-            elif not self._has_stopped_runs:
-                _log.warning("note: the budget is used up; waiting for runs that cannot be stopped")
             self._has_stopped_runs = True
             return _POLL_S_MAX
         return min(max(safe_s, _POLL_S_MIN), _POLL_S_MAX)
@@ -228,11 +209,9 @@ class Budget:
         if run is None:
             return
         self._begun.remove(run)
-        cpu_s = getattr(done.result, "cpu_s", 0.0)
-        if cpu_s and not getattr(done.result, "is_cached", False):
-            wall_s = getattr(done.result, "wall_s", self.used.wall_s - run.at_s)
+        if (found := done.result) and not found.is_cached:
             # An abandoned run would have cost more, but this lower bound gives the next one a higher limit.
-            self.estimates.learn(run.plan, Cost(wall_s, cpu_s) - done.steps.cost)
+            self.estimates.learn(run.plan, Cost(found.wall_s, found.cpu_s) - done.steps.cost)
 
     def _excuse(self, steps: invocation.FinishedStep) -> None:
         """Says so if a preparation has outlasted the budget. It is never stopped, because later commands reuse it."""

@@ -1,4 +1,19 @@
-"""Executes independent tasks in a pool of worker processes, which exit when the controlling process exits."""
+"""Executes independent tasks in a pool of worker processes, which exit when the controlling process exits.
+
+`concurrent.futures` has three problems. One dead worker breaks the whole pool, and the lost task is not identified.
+An interrupt waits for all queued tasks. Workers wait forever if the controller is killed. In this pool, each worker
+receives one task at a time over its own socket.
+
+- If a worker dies, the closed socket identifies the lost task, and a new worker is started.
+- If the controller dies, the worker detects the closed socket even during a task. The worker interrupts the task as
+  Ctrl-C would, so that a run destroys its cluster. The worker then removes the pool's temporary directory and exits.
+- At the end of a budget, the controller asks a worker to stop. The worker interrupts its task in the same way, unless
+  the task is in a preparation that others will reuse, or has a result that must not be lost.
+- Each worker has its own session, so Ctrl-C reaches only the controller.
+
+Workers are spawned, not forked, because a forked child would inherit the state of the Rust core's threads. Hash
+randomization is disabled in workers, so simulated runs depend only on their plans.
+"""
 
 import logging
 import os
@@ -12,35 +27,21 @@ import threading
 import time
 import traceback
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from multiprocessing.connection import Connection, wait
 from queue import SimpleQueue
 from socket import socketpair
 from types import TracebackType
-from typing import Any, NoReturn, Protocol, Self, cast, runtime_checkable
+from typing import Any, NoReturn, Self, cast
 
 from splitbrain.harness.basics import invocation, process
-from splitbrain.harness.basics.errors import HarnessError, SplitbrainError
+from splitbrain.harness.basics.errors import HarnessError
 from splitbrain.harness.basics.process import collect_rarely, repeat_lost_interrupts, uninterrupted
 from splitbrain.harness.basics.procfs import signal_name
 
-# A pool of worker processes that exit when the controlling process exits.
-#
-# `concurrent.futures` has three problems. One dead worker breaks the whole pool, and the lost task is not identified.
-# An interrupt waits for all queued tasks. Workers wait forever if the controller is killed. In this pool, each worker
-# receives one task at a time over its own socket.
-#
-# - If a worker dies, the closed socket identifies the lost task, and a new worker is started.
-# - If the controller dies, the worker detects the closed socket even during a task. The worker interrupts the task as
-#   Ctrl-C would, so that a run destroys its cluster. The worker then removes the pool's temporary directory and exits.
-# - At the end of a budget, the controller asks a worker to stop. The worker interrupts its task in the same way, unless
-#   the task is in a preparation that others will reuse, or has a result that must not be lost.
-# - Each worker has its own session, so Ctrl-C reaches only the controller.
-#
-# Workers are spawned, not forked, because a forked child would inherit the state of the Rust core's threads. Hash
-# randomization is disabled in workers, so simulated runs depend only on their plans.
+_log = logging.getLogger("splitbrain")
 
 CLEANUP_S = 60.0
 """An interrupted worker has this long to destroy its cluster. After that, the worker exits anyway."""
@@ -60,6 +61,11 @@ _STOP = b"stop"
 
 _SPARED_POLL_S = 0.05
 """How often a worker that is to stop checks whether its task is still spared."""
+
+
+def local_processors() -> int:
+    """Returns the number of CPUs that this process may use. On macOS, returns the total number."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
 class WorkerDied(HarnessError):
@@ -90,6 +96,8 @@ class _Progress:
 class Pool(ABC):
     """A context manager that runs up to `count` tasks at a time. Leaving the block stops the tasks in progress."""
 
+    reports_cpu_time = False
+    """Whether the pool counts the CPU time of its workers. Otherwise, only the results state it."""
     sees_cpu_time = False
     """Whether `running_cpu_s` knows the CPU time of the tasks in progress."""
 
@@ -132,38 +140,9 @@ class Pool(ABC):
         """The number of additional tasks that can start now."""
         return self.count - self.busy
 
-    def results(self, begin_next: Callable[[], bool], waits: Callable[[], object] = lambda: None) -> Iterator[Done]:
-        """Keeps all workers busy, and yields each finished task. Returns when no task is in progress.
-
-        `begin_next` is called whenever a worker is free. `begin_next` must start a task and return True, or else return
-        False. `waits` is called whenever no more tasks can start.
-        """
-        while True:
-            while self.free > 0 and begin_next():
-                pass
-            waits()
-            if not self.busy:
-                return
-            yield from self.finished()
-
-    def finished(self, timeout_s: float | None = None) -> Iterator[Done]:
-        """Works like `done`, and counts the CPU time of the tasks."""
-        for done in self.done(timeout_s):
-            self._count_cpu_time(done)
-            yield done
-
-    def _count_cpu_time(self, done: Done) -> None:
-        """Counts the CPU time that a result states. A pool whose workers are elsewhere has no other measure."""
-        process.report_worker_cpu(getattr(done.result, "cpu_s", 0.0))
-
-
-@runtime_checkable
-class StopsTasks(Protocol):
-    """A pool that can stop its tasks, and stay open. Any other stops them only when its block is left."""
-
     def stop(self) -> None:
         """Asks the tasks in progress to stop. They still appear in `done`, some of them with their results."""
-        ...
+        _log.warning("note: the budget is used up; waiting for runs that cannot be stopped")
 
 
 class WorkerPool(Pool):
@@ -175,6 +154,7 @@ class WorkerPool(Pool):
     where this process does.
     """
 
+    reports_cpu_time = True
     sees_cpu_time = sys.platform == "linux"
 
     def __init__(
@@ -237,9 +217,6 @@ class WorkerPool(Pool):
             return 0.0
         reported_s = sum(worker.reported_s for worker in self._workers)
         return max(process.process_trees_cpu_s([worker.pid for worker in self._workers]) - reported_s, 0)
-
-    def _count_cpu_time(self, done: Done) -> None:
-        """Does nothing, because each worker has reported all of its CPU time, including its start."""
 
 
 class _Worker:
@@ -434,113 +411,3 @@ def _exit(connection: Connection, folder: str | None) -> NoReturn:
             _remove(folder)
     finally:
         os._exit(1)  # cleanup is complete, so skip the traceback and interpreter shutdown
-
-
-LOST_MAX = 5
-"""Maximum number of worker crashes to tolerate. More crashes suggest a problem that would kill every worker."""
-
-TASK_CLEANUP_S = 2.0
-"""The time within which an interrupted task must stop.
-
-The limit is short because a simulation needs no teardown, and because a simulation may stall.
-"""
-
-
-def local_processors() -> int:
-    """Returns the number of CPUs that this process may use. On macOS, returns the total number."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-
-
-@dataclass(frozen=True, slots=True)
-class Task:
-    """A call to a module-level function whose arguments and result can be pickled. `name` is shown to the user."""
-
-    name: str
-    function: Callable[..., Any]
-    args: tuple[Any, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class Lost:
-    """A task that raised an exception or whose process died. `traceback` is empty unless the task raised."""
-
-    name: str
-    why: str
-    traceback: str = ""
-
-
-def perform(tasks: Iterable[Task], workers: int) -> Generator[Any]:
-    """Starts tasks in order, and yields their results in order of completion. A failed task yields a `Lost`.
-
-    Leaves no process or temporary file behind, even if the generator is closed or interrupted. Raises `HarnessError` if
-    more than `LOST_MAX` workers die.
-    """
-    yield from performing(tasks, workers, WorkerPool.results)
-
-
-def performing(
-    tasks: Iterable[Task], workers: int, results: Callable[[WorkerPool, Callable[[], bool]], Iterable[Done]]
-) -> Generator[Any]:
-    """Works like `perform`, with a function in the place of `Pool.results` that may stop tasks."""
-    deaths = 0
-    with WorkerPool(workers, cleanup_s=TASK_CLEANUP_S) as pool:
-        for done in results(pool, _starter(tasks, pool)):
-            if done.is_stopped:
-                continue
-            lost = _lost(done)
-            yield done.result if lost is None else lost
-            deaths += isinstance(done.failure, WorkerDied)
-            if lost and deaths > LOST_MAX:
-                raise HarnessError(
-                    f"{deaths} worker processes died, most recently while running {lost.name}: {lost.why}"
-                )
-
-
-def spreading(
-    tasks: Iterable[Task],
-    workers: int,
-    hear: Callable[[str, Any], None],
-    results: Callable[[WorkerPool, Callable[[], bool]], Iterable[Done]] = WorkerPool.results,
-    cleanup_s: float = TASK_CLEANUP_S,
-) -> Generator[tuple[str, Any]]:
-    """Yields the name and the result of each task as it ends. Takes a task from `tasks` only when it can start.
-
-    `results` is as in `performing`. A task that it stops yields nothing.
-    """
-    with WorkerPool(workers, cleanup_s=cleanup_s) as pool:
-        pool.hear = hear
-        for done in results(pool, _starter((replace(task, args=(*task.args, tell)) for task in tasks), pool)):
-            if done.is_stopped:
-                continue
-            if done.failure is not None:
-                raise HarnessError(f"{done.tag}: {_why(done)}") from done.failure
-            yield done.tag, done.result
-
-
-def _starter(tasks: Iterable[Task], pool: WorkerPool) -> Callable[[], bool]:
-    """Returns a function that starts the next task on each call. The function returns False once no task is left."""
-    waiting = iter(tasks)
-
-    def begin_next() -> bool:
-        task = next(waiting, None)
-        if task is not None:
-            pool.begin(task.name, task.function, *task.args)
-        return task is not None
-
-    return begin_next
-
-
-def _why(done: Done) -> str:
-    if isinstance(done.failure, SplitbrainError):
-        return str(done.failure)
-    return f"internal error in splitbrain or a plugin: {done.traceback}"
-
-
-def _lost(done: Done) -> Lost | None:
-    match done.failure:
-        case None:
-            return None
-        case WorkerDied():
-            return Lost(done.tag, str(done.failure))
-        case failure:
-            return Lost(done.tag, f"the task raised {type(failure).__name__}: {failure}", done.traceback)

@@ -197,3 +197,15 @@ def _run_of(done: Done) -> JudgedRun:
     if done.is_stopped:
         return replace(nothing, is_cut_off=True, is_abandoned=True)
     return replace(nothing, error=done.failure, traceback=done.traceback)
+
+
+def step_through[Step, Result, Finding](
+    steps: Generator[Step, Result, Finding], execute: Callable[[Step], Result]
+) -> Finding:
+    """Executes an experiment whose steps need not be single jobs, and returns its finding."""
+    try:
+        step = next(steps)
+        while True:
+            step = steps.send(execute(step))
+    except StopIteration as end:
+        return cast("Finding", end.value)

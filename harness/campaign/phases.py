@@ -9,7 +9,7 @@ from functools import partial
 from math import isinf
 from random import Random
 
-from splitbrain.harness.batch.attempts import conduct
+from splitbrain.harness.batch.runner import step_through
 from splitbrain.harness.campaign.essentials import checklist, counted_runs, hits_needed, is_done, plans_for_missing
 from splitbrain.harness.campaign.isolation import Survey
 from splitbrain.harness.campaign.recording import record_of_build
@@ -331,7 +331,7 @@ def completed_profiles(
         elif known and not known.pending:
             continue
         batches = first_runs(menu, known or Profile(first_seed=first_seed))
-        profile = conduct(batches, partial(readings_of, menu))
+        profile = step_through(batches, partial(readings_of, menu))
         profiles[menu.target.name] = profile
         if profile.services and profile != known and not runner.has_mistake:
             entry: ProfileEntry = {

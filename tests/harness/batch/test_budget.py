@@ -5,6 +5,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from itertools import count
 from pathlib import Path
 from random import Random
 from types import SimpleNamespace
@@ -15,7 +16,10 @@ import pytest
 from splitbrain.harness.basics import invocation, process
 from splitbrain.harness.basics.process import Cost
 from splitbrain.harness.batch.budget import Budget, Estimates
+from splitbrain.harness.batch.failure_identity import JudgedRun
+from splitbrain.harness.batch.judged_run import Job
 from splitbrain.harness.batch.pool import Done, Pool, WorkerPool, spare_task
+from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.plans.plan import Plan
 from tests.harness.batch.test_worker_processes import linger, until
 
@@ -63,7 +67,7 @@ class Machine(Pool):
         return list(self._tasks)
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
-        limit_s = math.inf if self.sees_cpu_time else args[0]
+        limit_s = math.inf if self.sees_cpu_time else args[-1]
         self._tasks[tag] = self.now_s, self.now_s + min(self._random.expovariate(1 / self._mean_s), limit_s)
 
     def done(self, timeout_s: float | None = None) -> Iterator[Done]:
@@ -72,7 +76,7 @@ class Machine(Pool):
         self.now_s = min(end_s, self.now_s + (timeout_s or math.inf))
         if self.now_s == end_s:
             del self._tasks[tag]
-            yield Done(tag, SimpleNamespace(cpu_s=end_s - began_s))
+            yield Done(tag, JudgedRun(1, (), "", "", 0, 0.0, end_s - began_s, cpu_s=end_s - began_s))
 
     def running_cpu_s(self) -> float:
         return sum(self.now_s - began_s for began_s, _ in self._tasks.values()) if self.sees_cpu_time else 0
@@ -116,14 +120,8 @@ def test_a_wait_for_runs_that_cannot_be_stopped_is_announced_once(
 
 
 def run_all(budget: Budget, pool: Machine) -> None:
-    def begin_next() -> bool:
-        if not budget.admits(SIMULATED, pool):
-            return False
-        tag = object()
-        pool.begin(tag, print, budget.begin(tag, SIMULATED, pool))
-        return True
-
-    list(budget.results(pool, begin_next))
+    runner = Runner(pool, budget=budget)
+    list(runner.as_completed(Job(SIMULATED) if runner.admits(SIMULATED) else None for _ in count()))
 
 
 def compute_in_a_child(ended: str) -> None:

@@ -1,16 +1,18 @@
 """Worker processes: what they answer, what their death costs, and that none is left behind."""
 
+import logging
 import os
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
 import pytest
 
 from splitbrain.harness.basics.errors import HarnessError
-from splitbrain.harness.batch.pool import WorkerDied, WorkerPool
+from splitbrain.harness.batch.pool import WorkerDied, WorkerPool, tell
 
 pytestmark = [pytest.mark.system, pytest.mark.spawned_workers]
 
@@ -138,6 +140,24 @@ def test_a_worker_that_missed_its_interrupt_still_cleans_up(tmp_path: Path) -> N
         workers.begin("deaf", miss_the_interrupt, str(began), str(ended))
         assert until(began)
     assert ended.exists()
+
+
+def make_noise() -> str:
+    logging.getLogger("splitbrain").warning("a mere remark")
+    print("hear, hear", flush=True)  # noqa: T201
+    tell("half done")
+    return tempfile.mkdtemp()
+
+
+def test_a_task_tells_its_progress_and_leaves_neither_output_nor_files(capfd: pytest.CaptureFixture[str]) -> None:
+    heard = []
+    with WorkerPool(1) as workers:
+        workers.hear = lambda *news: heard.append(news)
+        workers.begin("noisy", make_noise)
+        assert (list(workers.done(WAIT_S)), heard) == ([], [("noisy", "half done")])
+        [done] = workers.done(WAIT_S)
+    assert capfd.readouterr() == ("", "hear, hear\n")
+    assert not Path(done.result).parent.exists()
 
 
 def test_waiting_ends_in_time() -> None:

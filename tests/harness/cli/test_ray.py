@@ -13,13 +13,16 @@ import pytest
 from waiting import until
 
 from tests.harness.cli.ray_cluster import RayCluster, ray_cluster, runs, without_times
-from tests.harness.cli.test_explain_and_verify import PLAN
 
 FORGETFUL = ("campaign", "crdt", "--bug", "forgets-removals", "--workload", "cart", "--time", "2s", "--seeds", "6")
 CLAIMS = """
 defaults: {time: 2s, seeds: 2, workload: set}
 claims:
   - {id: converges, target: crdt, expect: converges}
+"""
+STALE_READ = """
+{target: crdt, workload: {name: register, keys: 1, rate: 100}, nodes: 2, concurrency: 2, time: 1s, settle: 0s, seed: 1,
+ expect: [linearizable]}
 """
 WAIT_S = 240.0
 
@@ -127,8 +130,9 @@ def test_a_selftest_has_the_same_results(splitbrain: Any, cluster: RayCluster) -
 
 
 def test_a_failure_has_the_same_explanation(splitbrain: Any, cluster: RayCluster) -> None:
-    (splitbrain.folder / "plan.yaml").write_text(PLAN.replace("mine:make", "{name: outbox, bug: forgets-queue}"))
+    (splitbrain.folder / "plan.yaml").write_text(STALE_READ)
     first, second = (splitbrain.json("run", "--plan", "plan.yaml")["run"] for _ in range(2))
-    there, here = there_and_here(splitbrain, cluster, ("explain", first), ("explain", second))
+    words = ("explain", "--budget", "1h")
+    there, here = there_and_here(splitbrain, cluster, (*words, first), (*words, second))
     assert without(there, "report", "finding") == without(here, "report", "finding")
-    assert there["is_complete"] and there["needed"] == ["pause-1", "kill-1"]
+    assert there["is_complete"] and there["cause"]["rate"]["failed"] and there["continuations"]

@@ -8,8 +8,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.attempts import conduct
 from splitbrain.harness.batch.judged_run import Observe
+from splitbrain.harness.batch.runner import step_through
 from splitbrain.harness.plans import targets
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search.catalogue import catalogue
@@ -51,4 +51,4 @@ def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execu
         run = try_out if batch.is_trial else execute
         return run(batch.plans, Instruments) if run else [None] * len(batch.plans)
 
-    return conduct(measuring_runs(menu, first_seed), readings_of)
+    return step_through(measuring_runs(menu, first_seed), readings_of)

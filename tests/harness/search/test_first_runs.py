@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.attempts import conduct
 from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.runner import step_through
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search.candidates import Candidates
 from splitbrain.harness.search.chooser import Chooser
@@ -35,7 +35,7 @@ def opened(target: object, runs: Path, known: Profile, cut: Collection[str] = ()
         ]
 
     space = menu(PluginSpec.of(target), Bounds(workloads=("read-write",)))
-    return conduct(first_runs(space, known), execute), ended
+    return step_through(first_runs(space, known), execute), ended
 
 
 @pytest.mark.system
@@ -154,5 +154,5 @@ def test_a_store_leaves_requests_and_clocks_to_the_search(tmp_path: Path, syncs:
         families.update(family for plan in batch.plans for family in plan.families)
         return [readings] * len(batch.plans)
 
-    assert not conduct(first_runs(space, Profile()), execute).pending
+    assert not step_through(first_runs(space, Profile()), execute).pending
     assert families == {"power", "kill"} | (set() if is_swept_first else {"sweep", "clock"})

@@ -8,9 +8,8 @@ import pytest
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UnknownName, UsageError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.attempts import conduct
 from splitbrain.harness.batch.judged_run import execute
-from splitbrain.harness.batch.runner import Steps
+from splitbrain.harness.batch.runner import Steps, step_through
 from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.selftest import selftest
 from tests.support import selftest_stores
@@ -25,7 +24,7 @@ def stores(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 def done[Finding](steps: Steps[Finding]) -> Finding:
-    return conduct(steps, execute)
+    return step_through(steps, execute)
 
 
 def bug(name: str) -> Bug:
