@@ -148,7 +148,7 @@ class Pool(ABC):
 class WorkerPool(Pool):
     """A pool of up to `count` local processes, each running one task at a time.
 
-    Exiting the context interrupts the workers and gives the workers `cleanup_s` seconds to clean up. No process or
+    Exiting the context interrupts the workers and gives the workers `CLEANUP_S` seconds to clean up. No process or
     temporary file remains afterwards. If `temporary_folder` is false, workers get no `TMPDIR` of their own, and tasks
     must remove their temporary files. If `shares_path` is false, workers search for modules as a new command would, not
     where this process does.
@@ -157,11 +157,8 @@ class WorkerPool(Pool):
     reports_cpu_time = True
     sees_cpu_time = sys.platform == "linux"
 
-    def __init__(
-        self, count: int, *, cleanup_s: float = CLEANUP_S, temporary_folder: bool = True, shares_path: bool = True
-    ) -> None:
+    def __init__(self, count: int, *, temporary_folder: bool = True, shares_path: bool = True) -> None:
         super().__init__(count)
-        self._cleanup_s = cleanup_s
         self._workers: list[_Worker] = []
         self._wants_folder = temporary_folder
         self._shares_path = shares_path
@@ -176,7 +173,7 @@ class WorkerPool(Pool):
         self, _type: type[BaseException] | None, _value: BaseException | None, _tb: TracebackType | None
     ) -> None:
         with uninterrupted():
-            deadline = time.monotonic() + self._cleanup_s + GRACE_S
+            deadline = time.monotonic() + CLEANUP_S + GRACE_S
             for worker in self._workers:
                 worker.connection.close()
             for worker in self._workers:
@@ -192,7 +189,7 @@ class WorkerPool(Pool):
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
         worker = next((worker for worker in self._workers if not worker.busy), None)
         if worker is None:
-            worker = _Worker(self._folder, self._cleanup_s, shares_path=self._shares_path)
+            worker = _Worker(self._folder, shares_path=self._shares_path)
             self._workers.append(worker)
         worker.begin(tag, function, args)
 
@@ -220,14 +217,14 @@ class WorkerPool(Pool):
 
 
 class _Worker:
-    def __init__(self, folder: str | None, cleanup_s: float, *, shares_path: bool) -> None:
+    def __init__(self, folder: str | None, *, shares_path: bool) -> None:
         ours, theirs = socketpair()
         with theirs:
             number = theirs.fileno()
             # The path is not passed in PYTHONPATH, which the programs under test would inherit in a worker only.
             path = [entry or os.curdir for entry in sys.path]
             prelude = f"import sys; sys.path[:] = {path!a}; " if shares_path else ""
-            code = f"{prelude}from {__name__} import serve; serve{number, folder, cleanup_s}"
+            code = f"{prelude}from {__name__} import serve; serve{number, folder}"
             env = {**os.environ, "PYTHONHASHSEED": "0"}
             if folder:
                 env["TMPDIR"] = folder
@@ -339,7 +336,7 @@ def tell(news: object) -> None:
         _state.connection.send(_Progress(None, news))
 
 
-def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
+def serve(number: int, folder: str | None) -> NoReturn:
     """Executes tasks received on the socket with file descriptor `number`, and exits when the socket closes."""
     logging.disable(logging.WARNING)  # warnings from hundreds of tasks would be noise
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -351,7 +348,7 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
     connection = _state.connection = Connection(number)
     calls: SimpleQueue[bytes] = SimpleQueue()
     try:
-        threading.Thread(target=_listen, args=(connection, calls, folder, cleanup_s), daemon=True).start()
+        threading.Thread(target=_listen, args=(connection, calls, folder), daemon=True).start()
         while True:
             answer = _answer(calls.get())
             with _state.lock:
@@ -375,7 +372,7 @@ def _answer(call: bytes) -> Done:
     return Done(None, result, steps=invocation.finished_steps())
 
 
-def _listen(connection: Connection, calls: SimpleQueue[bytes], folder: str | None, cleanup_s: float) -> None:
+def _listen(connection: Connection, calls: SimpleQueue[bytes], folder: str | None) -> None:
     with suppress(EOFError, OSError):
         while not _state.is_stopping:
             if (message := connection.recv_bytes()) == _STOP:
@@ -386,7 +383,7 @@ def _listen(connection: Connection, calls: SimpleQueue[bytes], folder: str | Non
     # Signal the main thread directly, because a signal to another thread would not interrupt its system call.
     main_thread = threading.main_thread().ident or 0
     signal.pthread_kill(main_thread, signal.SIGINT)
-    deadline = time.monotonic() + cleanup_s
+    deadline = time.monotonic() + CLEANUP_S
     while (left_s := deadline - time.monotonic()) > 0:
         time.sleep(min(left_s, _WAKE_INTERVAL_S))
         signal.pthread_kill(main_thread, _WAKE)

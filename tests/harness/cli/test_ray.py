@@ -136,3 +136,12 @@ def test_a_failure_has_the_same_explanation(splitbrain: Any, cluster: RayCluster
     there, here = there_and_here(splitbrain, cluster, (*words, first), (*words, second))
     assert without(there, "report", "finding") == without(here, "report", "finding")
     assert there["is_complete"] and there["cause"]["rate"]["failed"] and there["continuations"]
+
+
+def test_a_comparison_has_the_same_figures(splitbrain: Any, cluster: RayCluster) -> None:
+    words = ("compare", "multi-leader", "--workload", "register", "--nodes", "2", "--time", "2s", "--seed", "1")
+    there, here = there_and_here(splitbrain, cluster, (*words, "--no-extra-runs"))
+    assert without(there["targets"], "run") == without(here["targets"], "run")
+    [target] = there["targets"].values()
+    assert target["runs"] and all((splitbrain.folder / run["run"] / "history.arrow").exists() for run in target["runs"])
+    assert (splitbrain.folder / there["report"]).exists()
