@@ -71,7 +71,7 @@ class _Retained:
     stored: Path | None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _Observer:
     """An observer that collects the results of one run in a series.
 

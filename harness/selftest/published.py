@@ -251,11 +251,12 @@ def reproduce(
         if shown_in(run, bug.shows_as):
             break
     seconds = time.monotonic() - began
-    first, repaired = broken[-1].seed if broken else 0, []
+    first = broken[-1].seed if broken else 0
+    repaired: tuple[JudgedRun, ...] = ()
     if clean_seeds:
         _download(bug, bug.repaired)
-        repaired += runs_of(bug.repaired, range(first, first + clean_seeds))
-    return Reproduction(bug, tuple(broken), tuple(repaired), seconds, is_cut_short=runner.unfinished > 0)
+        repaired = tuple(runs_of(bug.repaired, range(first, first + clean_seeds)))
+    return Reproduction(bug, tuple(broken), repaired, seconds, is_cut_short=runner.unfinished > 0)
 
 
 def _download(bug: PublishedBug, release: Release) -> None:

@@ -139,7 +139,7 @@ def compute_in_a_child(ended: str) -> None:
 @pytest.mark.spawned_workers
 def test_the_children_of_a_run_in_progress_count_and_the_run_cleans_up(tmp_path: Path) -> None:
     with WorkerPool(1) as pool:
-        pool.begin("ready", until, tmp_path)
+        pool.begin("ready", real, 1)  # the import of this module must not use up the budget
         list(pool.done())
         budget = Budget(cpu_s=0.5)
         pool.begin("endless", compute_in_a_child, str(tmp_path / "ended"))

@@ -209,7 +209,7 @@ def test_a_worker_finds_the_same_modules_but_passes_only_the_users_path_on(
     monkeypatch.syspath_prepend(tmp_path / "añadido's")
     with WorkerPool(1) as workers:
         workers.begin("paths", search_paths)
-        [done] = workers.results(lambda: False)
+        [done] = workers.done(WAIT_S)
     path, variable = done.result
     assert str(tmp_path / "añadido's") in path
     assert variable == "/of/the/user"
