@@ -34,7 +34,7 @@ def test_a_worker_counts_while_it_lives_and_not_again_when_it_ends() -> None:
     with WorkerPool(1) as pool:
         for _ in range(2):
             pool.begin("work", exec, WORK, {})
-            [done] = pool.results(lambda: False)
+            [done] = pool.done()
             assert done.failure is None
             assert meter.used().cpu_s > 0.3 - TICKS_S
     assert meter.used().cpu_s == pytest.approx(counted_by_the_kernel_s() - began_s, abs=TICKS_S)
