@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from splitbrain.harness.basics.outline import Block, Detail, Outline, Row, Section, Span, Table, Text, spans, words
+from splitbrain.harness.basics.outline import Block, Detail, Outline, Row, Section, Span, Table, Text, spans
 from splitbrain.harness.basics.text import printable
 from splitbrain.harness.documents.gate import GateDocument
 from splitbrain.harness.gate import outline as gate
@@ -68,13 +68,13 @@ class _Writer(NamedTuple):
 
     def text(self, text: Text) -> str:
         """A note has no line of its own here."""
-        parts = (" ·" * (span.tone == "note") + self._span(span) for span in spans(text))
-        return "".join(parts).removeprefix(" ·").strip()
+        parts = (" · " * (span.tone == "note") + self._span(span) for span in spans(text))
+        return "".join(parts).removeprefix(" · ").strip()
 
     def _span(self, span: Span) -> str:
         if span.tone == "verdict":
             return f"{_MARKS[span.text]} {span.text}"
-        link, text = span.link, _code(span.text) if span.tone == "code" else escaped(words(span))
+        link, text = span.link, _code(span.text) if span.tone == "code" else escaped(span.text)
         if link and link.run and (address := self.address_of(link.run, link.smallest)):
             return f"[{text}]({address}{link.place and '#'}{link.place})"
         return escaped(link.if_gone) if link and link.run is not None and link.if_gone is not None else text

@@ -105,7 +105,10 @@ class Row(NamedTuple):
 
 
 class Table(NamedTuple):
-    """The first cell of a row names it. A table that `is_list` has no headings in the terminal, and a line per row."""
+    """The first cell of a row names it, or the second if the first is a verdict.
+
+    A table that `is_list` has no headings in the terminal, and a line for each row.
+    """
 
     headings: Sequence[str]
     rows: Sequence[Sequence[Text]]

@@ -48,6 +48,12 @@ def test_only_runs_that_exist_are_linked() -> None:
     assert drawn(outline, address_of).endswith("- [run](raft/1/report.html#claims)\n- run\n- none\n- run\n")
 
 
+def test_a_note_follows_its_figure_in_markdown() -> None:
+    cell = ["3", Span("in 1 run", "note", Link("raft/1"))]
+    outline = Outline("", "", "", "", [Table(["lost"], [[cell]])])
+    assert drawn(outline, address_of).endswith("| 3 · [in 1 run](raft/1/report.html) |\n")
+
+
 def test_only_the_page_has_charts(capsys: pytest.CaptureFixture[str]) -> None:
     outline = Outline("", "", "", "", [Section("picture", [Chart(Markup("<figure></figure>"))])])
     show.draw(outline, verbose=True)

@@ -89,7 +89,7 @@ def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: An
     assert "what each fault costs" not in done.stdout
     runs = len(recorded(splitbrain, "raft", 0))
     page = (splitbrain.folder / rows["page"].split()[1]).read_text()
-    assert f"violated in {runs} runs" in done.stdout and f'<p class="lead">{runs} runs' in page
+    assert f"violated in {runs} runs" in done.stdout and f"violated in {runs} runs" in page
 
     found = splitbrain.json("test", "raft", "--seeds", "1", "--jobs", "1")
     assert (found["verdict"], found["call"]) == ("pass", 1)

@@ -45,7 +45,7 @@ def test_the_page_links_each_claim_to_a_report_in_the_uploaded_folder(splitbrain
     done = splitbrain("gate", claims(folder, passing, BROKEN, NEVER), "--jobs", "2")
     assert done.stdout.endswith(" runs/gate-claims.html\n")
     uploaded = (folder / "runs").rename(folder / "artifact")
-    rows = parse((uploaded / "gate-claims.html").read_text()).one("tbody").all("tr")
+    rows = parse((uploaded / "gate-claims.html").read_text()).one("section", id="claims").one("tbody").all("tr")
     reports = {row.one("th").text: uploaded / str(row.one("a").attributes["href"]).partition("#")[0] for row in rows}
     assert all(report.is_file() for report in reports.values())
     runs = {claim: json.loads(report.with_name("verdict.json").read_text()) for claim, report in reports.items()}
@@ -190,7 +190,7 @@ def test_every_output_gives_the_verdict_of_the_exit_code(
     first_line = done.stdout.splitlines()[0]
     assert first_line.split()[1] == verdict
     summary = (folder / "summary.md").read_text()
-    assert summary.splitlines()[0].endswith(f"splitbrain: {verdict}")
+    assert summary.split()[2] == f"{verdict}:"
     junit = (folder / "junit.xml").read_text()
     totals = ElementTree.fromstring(junit).attrib
     assert (totals["failures"], totals["errors"]) == (str(int(verdict == "fail")), str(int(verdict == "error")))

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from splitbrain.reports.compare import write_comparison
 
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.comparison import ComparisonDocument
 from splitbrain.harness.gate import baseline
+from splitbrain.reports.compare import write_comparison
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.store import Store
 from tests.harness.cli.conftest import Splitbrain

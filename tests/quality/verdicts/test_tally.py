@@ -11,7 +11,6 @@ from unittest.mock import Mock, patch
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
-from splitbrain.harness.compare.findings import Runs
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.attempts import try_plan
@@ -19,6 +18,7 @@ from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Keep, _judged, run_and_judge
 from splitbrain.harness.campaign import results
 from splitbrain.harness.campaign.recording import summary
+from splitbrain.harness.compare.findings import Runs
 from splitbrain.harness.compare.runs import json_columns
 from splitbrain.harness.contracts.checker import Expectation, Result
 from splitbrain.harness.documents.run_directory import RunFolder
