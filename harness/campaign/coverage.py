@@ -420,21 +420,9 @@ _OPTION = re.compile(r"(?:the faults' )?`(time|interval|recovery|nodes)`")
 _CHOSEN = re.compile(r"`(rate|settle|concurrency|arrivals|timeout)\b")
 """The settings that the advice of a run may name: those with an option, and those that a campaign chooses itself."""
 
-_OF_CAMPAIGN = re.compile(r"`(time|interval|recovery)`")
-"""The settings for which `campaign` has an option, but `test` has none."""
 
-_BEFORE_ADVICE = ". To change that, "
-
-
-def with_own_options(why: str, *, is_test: bool = False) -> str:
-    """Returns the reason for an inconclusive run, with its advice in the terms of the command.
-
-    `splitbrain test` chooses nearly all settings itself, so advice about them is left out.
-    """
-    if is_test:
-        facts, _, remedy = why.partition(_BEFORE_ADVICE)
-        is_possible = not (_CHOSEN.search(remedy) or _OF_CAMPAIGN.search(remedy))
-        return (why if is_possible else facts).replace("`nodes`", "--nodes")
+def with_own_options(why: str) -> str:
+    """Returns the reason for an inconclusive run, with its advice in the terms of the command."""
     chosen = " and ".join(f"`{name}`" for name in dict.fromkeys(_CHOSEN.findall(why)))
     return _OPTION.sub(r"--\1", why) + (f" (only a gate or a single run can set {chosen})" if chosen else "")
 

@@ -482,7 +482,7 @@ def _doubts(record: Record, call: int) -> list[tuple[Run, str, str]]:
     earlier = earlier_outages(record, call) if worst is Verdict.INCONCLUSIVE else []
 
     def why(run: Run) -> str:
-        return with_own_options(run.doubt, is_test=record.is_test(call))
+        return with_own_options(run.doubt)
 
     return [
         *((run, UNREPEATABLE, "") for run in gone),

@@ -305,7 +305,7 @@ def _reasons(found: CampaignDocument) -> Iterator[Sequence[Text]]:
     if not (missing or faults):
         yield [f"no fault: {target}: {WHY_UNDISTURBED}" for target in found.get("undisturbed", ())]
     for essential in [essential for essential in missing if essential["obstacle"]][:1]:
-        why = coverage.with_own_options(essential["obstacle"], is_test=True).partition("\n")[0]
+        why = coverage.with_own_options(essential["obstacle"]).partition("\n")[0]
         yield [f"no run with {coverage.one_line([(essential['text'], essential['role'])])} has passed: {why}"]
 
 

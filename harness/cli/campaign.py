@@ -13,6 +13,7 @@ from zlib import crc32
 
 from splitbrain.harness.basics import plugins, process
 from splitbrain.harness.basics.errors import HarnessError, RecordingError, SplitbrainError, UsageError
+from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import machines
@@ -26,6 +27,8 @@ from splitbrain.harness.campaign.progress import CampaignProgress, KnownRows
 from splitbrain.harness.campaign.summary import Invocation, larger_limit, outline
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS, limit_s
 from splitbrain.harness.cli.plan_options import quotas_from
+from splitbrain.harness.contracts.nemesis import ROLES
+from splitbrain.harness.contracts.system import system_of
 from splitbrain.harness.documents.campaign import CampaignDocument, CampaignFailure
 from splitbrain.harness.documents.campaign_record import ITEMS_MAX
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -35,8 +38,9 @@ from splitbrain.harness.failures.findings import presented
 from splitbrain.harness.plans import loads, regions
 from splitbrain.harness.plans.admission import require_suitable
 from splitbrain.harness.plans.experiment import resolve
-from splitbrain.harness.plans.factories import make
+from splitbrain.harness.plans.factories import make, needed_nodes
 from splitbrain.harness.plans.loads import Offer
+from splitbrain.harness.plans.nemesis_options import named_nodes
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.targets import ISOLATION, defining_option, expand_target
 from splitbrain.harness.running.admission import admit, download_packages
@@ -93,7 +97,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     runs_max = given["seeds"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
     bounds = _bounds(targets, given)
     options = {} if given["bug"] is None else {"bug": given["bug"]}
-    written = [{"name": target, **options} for target in dict.fromkeys(targets)]
+    written: list[dict[str, Json]] = [{"name": target, **options} for target in dict.fromkeys(targets)]
+    if aims := _aims(given):
+        written = [_sparing_other_roles(target, aims) for target in written]
     specs = [PluginSpec.of(expand_target(target, Path.cwd())) for target in written]
     for spec in specs:  # the options of a target may hold its password
         targets = Confidential.of_target(spec.options).hide(list(targets))
@@ -252,7 +258,8 @@ def _best_verdict_after(ending: BaseException) -> Verdict:
 
 
 def _name(targets: Sequence[str], given: _Options) -> str:
-    name = given["name"] or _default_name("+".join((*targets, given["bug"] or "")))
+    aims = (f"{family}-{role}" for family, roles in _aims(given).items() for role in roles)
+    name = given["name"] or _default_name("+".join((*targets, *aims, given["bug"] or "")))
     if not _NAME.fullmatch(name):
         raise UsageError(
             f"invalid --name {name!r}; expected up to 100 letters, digits and . _ + -, starting with a letter or digit"
@@ -278,12 +285,11 @@ def _bounds(targets: Sequence[str], given: _Options) -> Bounds:
         raise UsageError(
             "campaigns do not support the ssh cluster: use --cluster sim, process or docker, or `splitbrain gate`"
         )
-    if "@" in (given["nemesis"] or ""):
-        raise UsageError(f"--nemesis {given['nemesis']}: a search aims at every role; exempt roles with `spare`")
     time_s = None if given["time"] is None else duration_s(given["time"])
     if time_s is not None and time_s < 1:
         raise UsageError(f"--time {given['time']}: too short to inject faults; expected at least 1s")
-    families = tuple(name for name in _names("nemeses", given["nemesis"] or "") if name != "none")
+    unaimed = re.sub("@[^,]*", "", given["nemesis"] or "")
+    families = tuple(name for name in _names("nemeses", unaimed) if name != "none")
     return Bounds(
         given["cluster"],
         _names("workloads", given["workload"] or ""),
@@ -293,6 +299,30 @@ def _bounds(targets: Sequence[str], given: _Options) -> Bounds:
         interval_s=None if given["interval"] is None else duration_s(given["interval"]),
         regions={} if given["regions"] is None else regions.read(given["regions"]),
     )
+
+
+def _aims(given: _Options) -> dict[str, list[str]]:
+    """Returns the roles or nodes at which `--nemesis` aims each type of fault, as in `kill@etcd`."""
+    aims: dict[str, list[str]] = {}
+    for word in (given["nemesis"] or "").split(","):
+        name, _, role = word.strip().partition("@")
+        for family in expanded_families(_names("nemeses", name)) if role else ():
+            aims.setdefault(family, []).append(role)
+    return aims
+
+
+def _sparing_other_roles(written: dict[str, Json], aims: dict[str, list[str]]) -> dict[str, Json]:
+    """Turns the aims into the target's setting `spare`, which every part of the search obeys. Raises `UsageError`."""
+    spec = PluginSpec.of(expand_target(written, Path.cwd()))
+    if not defining_option(spec.options):
+        raise UsageError(f"--nemesis: {spec.name} has no target file or compose file, so a search aims at every role")
+    plan = Plan.build({"target": spec, "nodes": needed_nodes(spec) or 1})
+    system = system_of(make("targets", spec), plan.node_names)
+    spare = {node.name: set(node.spared) for node in system.nodes}
+    for family, roles in aims.items():
+        for node in spare.keys() - named_nodes(system, family, ROLES, roles):
+            spare[node].add(family)
+    return written | {"spare": {node: sorted(families) for node, families in spare.items() if families}}
 
 
 def _searches(

@@ -19,7 +19,6 @@ from splitbrain.harness.cli.completion import OWN_CLIENTS, client_kinds
 from splitbrain.harness.cli.starter import (
     DATABASE_BUDGET,
     DATABASE_CLAIMS,
-    SCHEMAS_FOLDER,
     FaultTest,
     as_yaml,
     chosen_database,
@@ -30,7 +29,6 @@ from splitbrain.harness.cli.starter import (
     fault_test_for_server,
     is_protocol,
     template,
-    with_schemas,
     write_ci_job,
 )
 from splitbrain.harness.history.events import EXIT_CODES, HEALTHY, NO_CRASH, WORKS_AGAIN
@@ -405,13 +403,13 @@ def _create(
     if folder.exists():
         raise UsageError(f"{folder} already exists: choose another name")
     contents = {**contents, ".gitignore": "".join(f"/{path}\n" for path in dict.fromkeys(["runs", *outputs]))}
-    for file, text in with_schemas(contents).items():
+    for file, text in contents.items():
         (folder / file).parent.mkdir(parents=True, exist_ok=True)
         files.write(folder / file, text)
     is_of_database = contents["claims.yaml"] == DATABASE_CLAIMS.format(name=folder.name)
     budget = DATABASE_BUDGET if is_of_database else None
     job = write_ci_job(folder, builds, compose, budget=budget, is_own_system=is_own or compose is not None)
-    return [f"wrote {folder}/ with {', '.join(contents)}, {SCHEMAS_FOLDER}/", *job]
+    return [f"wrote {folder}/ with {', '.join(contents)}", *job]
 
 
 def _built_from(source: str) -> str | None:

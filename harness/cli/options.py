@@ -117,7 +117,7 @@ nemesis_option = partial(
     metavar="NAMES",
     shell_complete=names_with_commas("nemeses"),
     help="Faults to inject, separated by commas, such as partition,kill; or a group of them: standard, process, "
-    "network, storage, all, none. Also spelled --fault.",
+    "network, storage, all, none. kill@db aims at the role db. Also spelled --fault.",
 )
 interval_option = partial(
     option, "--interval", metavar="DURATION", help="Mean duration of a fault, and of the pause before the next one."

@@ -16,7 +16,6 @@ import yaml
 from splitbrain.harness.basics import files, plugins
 from splitbrain.harness.basics.errors import RecordingError, UsageError
 from splitbrain.harness.basics.text import printable
-from splitbrain.harness.cli.docs import MANUAL
 from splitbrain.harness.plans.targets import Database, Starter
 
 TEMPLATES = "splitbrain.harness.templates"
@@ -270,51 +269,6 @@ def database_questions(database: Database, kept: Mapping[str, Any]) -> str:
 
 def _is_settled(kept: Mapping[str, Any]) -> bool:
     return not kept.keys().isdisjoint(("clients", "port", "ports"))
-
-
-# The JSON Schemas with which editors check the YAML files of a project.
-#
-# The project gets a small copy of each schema. A URL would need a network, and the path of the installation would exist
-# neither in another checkout nor outside the launcher's container.
-
-SCHEMAS_FOLDER = ".schemas"
-
-_OF_PLUGINS = r"expectation|(?:targets|clusters|workloads|nemeses|checkers|protocols)[.-].+"
-_LEFT_TO_LINT = {"target.json": _OF_PLUGINS, "claims.json": f"{_OF_PLUGINS}|TargetFile"}
-"""The definitions of which a copy has only the type and the examples. They are most of the size of a schema."""
-
-
-def with_schemas(contents: Mapping[str, str]) -> dict[str, str]:
-    """Adds the schemas to the files of a project, and names one in the first line of each target and claims file."""
-    project = {**contents, f"{SCHEMAS_FOLDER}/.gitattributes": "*.json linguist-generated -diff\n"}
-    for file, text in contents.items():
-        if file.endswith(".yaml") and "/" not in file:  # the others are compose files
-            schema = "claims.json" if file == "claims.yaml" else "target.json"
-            project[file] = f"# yaml-language-server: $schema={SCHEMAS_FOLDER}/{schema}\n{text}"
-            project[f"{SCHEMAS_FOLDER}/{schema}"] = json.dumps(_small_schema(schema), separators=(",", ":")) + "\n"
-    return project
-
-
-def _small_schema(file: str) -> dict[str, Any]:
-    """Returns an installed schema without its descriptions, and without the rules that are left to `lint`."""
-    text = (MANUAL / "schemas" / file).read_text(encoding="utf-8")
-    schema: dict[str, Any] = json.loads(text, object_hook=_without_description)
-    full, schema["definitions"] = schema["definitions"], {}
-    referring = [schema["allOf"]]
-    while referring:
-        for name in re.findall(r'"#/definitions/(.+?)"', json.dumps(referring.pop())):
-            if name not in schema["definitions"]:
-                rules = full[name]
-                if re.fullmatch(_LEFT_TO_LINT[file], name):
-                    rules = {word: rules[word] for word in ("type", "examples") if word in rules}
-                schema["definitions"][name] = rules
-                referring.append(rules)
-    return schema
-
-
-def _without_description(part: dict[str, Any]) -> dict[str, Any]:
-    """A field may be called `description` too. Its value is then a schema, and not a text."""
-    return {word: value for word, value in part.items() if not (word == "description" and isinstance(value, str))}
 
 
 # The GitHub Actions workflow that `splitbrain new target` generates.

@@ -320,10 +320,10 @@ def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemes
     """
     family = nemesis.family
     nemesis.meet_system(system)
-    spared = _named(system, family, SPARE, options.get(SPARE) or [])
+    spared = named_nodes(system, family, SPARE, options.get(SPARE) or [])
     kinds = (family, *description_of(nemesis).like)
     allowed = [node.name for node in system.nodes if not any(map(node.is_spared, kinds)) and node.name not in spared]
-    wanted = _named(system, family, ROLES, options[ROLES]) if options.get(ROLES) else allowed
+    wanted = named_nodes(system, family, ROLES, options[ROLES]) if options.get(ROLES) else allowed
     nodes = [name for name in allowed if name in wanted]
     if nodes == system.names and len(system.roles) == 1:
         return nemesis
@@ -331,7 +331,7 @@ def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemes
     return cast(Nemesis, Aimed(nemesis, nodes, list(system.roles.values())))
 
 
-def _named(system: System, family: str, option: str, raw: Any) -> list[str]:
+def named_nodes(system: System, family: str, option: str, raw: Any) -> list[str]:
     known = {name: [name] for name in system.names} | {role: nodes for role, nodes in system.roles.items() if role}
     names = raw if isinstance(raw, list) else [raw]
     for name in map(str, names):

@@ -113,17 +113,16 @@ def test_a_budget_that_holds_no_run_never_passes_and_its_repetition_ends_in_the_
 
 
 @pytest.mark.parametrize(
-    ("advice", "is_kept"),
+    ("advice", "told"),
     [
-        ("raise `time`, or lower the faults' `interval`", False),
-        ("repair the system, or raise `settle` or `recovery` if it only needs longer", False),
-        ("find out why in its log, or raise `test_timeout` if it only needs longer", True),
+        ("raise `time`, or lower the faults' `interval`", "raise --time, or lower --interval"),
+        ("raise `settle` or `recovery`", "raise `settle` or --recovery (only a gate or a single run can set `settle`)"),
+        ("raise `test_timeout`", "raise `test_timeout`"),
     ],
     ids=["time", "recovery", "test_timeout"],
 )
-def test_advice_about_a_setting_that_the_command_lacks_is_left_out(advice: str, is_kept: bool) -> None:
-    why = f"no kill was injected. To change that, {advice}"
-    assert with_own_options(why, is_test=True) == (why if is_kept else "no kill was injected")
+def test_advice_names_the_options_of_the_search(advice: str, told: str) -> None:
+    assert with_own_options(advice) == told
 
 
 def test_a_pass_names_the_faults_that_a_claim_about_time_never_gets() -> None:

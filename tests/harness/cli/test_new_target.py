@@ -63,7 +63,7 @@ def test_a_server_of_ones_own_gets_the_other_files(splitbrain: Splitbrain) -> No
     written = yaml.safe_load((splitbrain.folder / "kv" / "kv.yaml").read_text())
     assert written["command"] == "../server --listen {address}:{port}"
     names = sorted(path.name for path in (splitbrain.folder / "kv").iterdir())
-    assert names == [".github", ".gitignore", ".schemas", "claims.yaml", "kv.yaml"]
+    assert names == [".github", ".gitignore", "claims.yaml", "kv.yaml"]
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from jsonschema import Draft7Validator
 
 from splitbrain.harness.cli import lint as cli_lint
-from splitbrain.harness.cli import new, starter
+from splitbrain.harness.cli import new
 from tests.harness.documents.validation import ROOT, SCHEMAS, as_json, defect
 
 SHORT_FORMS = [
@@ -150,46 +149,22 @@ def test_the_examples_of_the_manual_are_accepted() -> None:
 
 
 def check_project(project: Path) -> None:
-    clone = project.rename(project.with_name("clone"))
-    files = list(clone.glob("*.yaml"))
+    files = list(project.glob("*.yaml"))
     assert len(files) >= 2
     for file in files:
-        text = file.read_text()
-        schema = clone / text.splitlines()[0].removeprefix("# yaml-language-server: $schema=")
-        assert schema.is_relative_to(clone)
-        assert not defect(schema.stem, as_json(text))
-        copy = Draft7Validator(json.loads(schema.read_text()))
-        assert copy.is_valid(as_json(text))
-        assert not copy.is_valid(as_json(f"{text}\nunknown: 1"))
-    assert sum(file.stat().st_size for file in (clone / starter.SCHEMAS_FOLDER).iterdir()) < 80_000
-
-
-@pytest.mark.parametrize("schema", ["target", "claims"])
-def test_the_copy_in_a_project_leaves_only_the_options_of_plugins_to_lint(schema: str) -> None:
-    project = starter.with_schemas({f"{schema}.yaml": ""})
-    copy = json.loads(project[f"{starter.SCHEMAS_FOLDER}/{schema}.json"])
-    Draft7Validator.check_schema(copy)
-    accepted = {
-        text
-        for name, text in SHORT_FORMS + MISTAKES
-        if name == schema and Draft7Validator(copy).is_valid(as_json(text))
-    }
-    unchecked = {
-        "{command: sleep 9, client: {postgresql: {username: app}}}",
-        "{defaults: {target: raft}, claims: [{expects: linearizable}]}",  # the form of a checker with an option
-    }
-    assert accepted - unchecked == {text for name, text in SHORT_FORMS if name == schema}
+        assert not defect("claims" if file.name == "claims.yaml" else "target", as_json(file.read_text()))
+    assert not list(project.rglob("*.json")), "no schema is written into a project"
 
 
 @pytest.mark.parametrize("client", ["http", "json-lines", "python", "postgresql"])
-def test_a_new_project_has_the_schemas_that_its_files_name(client: str, tmp_path: Path) -> None:
+def test_a_new_project_is_valid(client: str, tmp_path: Path) -> None:
     new.write_project(tmp_path / "kv", "go", client, None, with_test=True)
     check_project(tmp_path / "kv")
 
 
 @pytest.mark.parametrize("with_test", [False, True])
 @pytest.mark.parametrize("client", [None, "http", "redis"])
-def test_a_new_project_for_a_compose_file_has_them_too(client: str | None, with_test: bool, tmp_path: Path) -> None:
+def test_a_new_project_for_a_compose_file_is_valid(client: str | None, with_test: bool, tmp_path: Path) -> None:
     compose = tmp_path / "compose.yaml"
     compose.write_text("services: {web: {image: 'oci:absent', expose: [80]}}")
     new.write_for_compose(tmp_path / "kv", compose, "go", client, with_test=with_test)
