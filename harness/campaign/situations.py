@@ -207,12 +207,12 @@ def refusals_of(samples: Sequence[Sample]) -> RefusalCell | None:
     if not measured:
         return None
     worst = _worst(measured, weight_of_refusals)
-    return {"sides": worst.impact.refused_clients_json() or [], **_address(worst)}
+    return {"sides": worst.impact.refused_clients or [], **_address(worst)}
 
 
 def weight_of_refusals(impact: Impact) -> float:
     """Orders runs by the sum of the times for which their sides were refused."""
-    return sum(refused.seconds for refused in impact.refused_clients or ())
+    return sum(refused["seconds"] for refused in impact.refused_clients or ())
 
 
 def losses_of(samples: Sequence[Sample]) -> LossCell | None:

@@ -28,7 +28,7 @@ from splitbrain.harness.campaign.summary import Invocation, larger_limit, outlin
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS, limit_s
 from splitbrain.harness.cli.plan_options import quotas_from
 from splitbrain.harness.contracts.nemesis import ROLES
-from splitbrain.harness.contracts.system import system_of
+from splitbrain.harness.contracts.system import ALL_FAULTS, system_of
 from splitbrain.harness.documents.campaign import CampaignDocument, CampaignFailure
 from splitbrain.harness.documents.campaign_record import ITEMS_MAX
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -38,7 +38,7 @@ from splitbrain.harness.failures.findings import presented
 from splitbrain.harness.plans import loads, regions
 from splitbrain.harness.plans.admission import require_suitable
 from splitbrain.harness.plans.experiment import resolve
-from splitbrain.harness.plans.factories import make, needed_nodes
+from splitbrain.harness.plans.factories import make
 from splitbrain.harness.plans.loads import Offer
 from splitbrain.harness.plans.nemesis_options import named_nodes
 from splitbrain.harness.plans.plan import Plan, PluginSpec
@@ -306,7 +306,9 @@ def _aims(given: _Options) -> dict[str, list[str]]:
     aims: dict[str, list[str]] = {}
     for word in (given["nemesis"] or "").split(","):
         name, _, role = word.strip().partition("@")
-        for family in expanded_families(_names("nemeses", name)) if role else ():
+        if not role:
+            continue
+        for family in expanded_families(_names("nemeses", name)) or [ALL_FAULTS]:
             aims.setdefault(family, []).append(role)
     return aims
 
@@ -314,10 +316,10 @@ def _aims(given: _Options) -> dict[str, list[str]]:
 def _sparing_other_roles(written: dict[str, Json], aims: dict[str, list[str]]) -> dict[str, Json]:
     """Turns the aims into the target's setting `spare`, which every part of the search obeys. Raises `UsageError`."""
     spec = PluginSpec.of(expand_target(written, Path.cwd()))
-    if not defining_option(spec.options):
-        raise UsageError(f"--nemesis: {spec.name} has no target file or compose file, so a search aims at every role")
-    plan = Plan.build({"target": spec, "nodes": needed_nodes(spec) or 1})
-    system = system_of(make("targets", spec), plan.node_names)
+    target = make("targets", spec)
+    if not (defining_option(spec.options) and target.node_names):
+        raise UsageError(f"--nemesis: no file of {spec.name} names its roles, so a search aims at every role")
+    system = system_of(target, target.node_names)
     spare = {node.name: set(node.spared) for node in system.nodes}
     for family, roles in aims.items():
         for node in spare.keys() - named_nodes(system, family, ROLES, roles):

@@ -3,7 +3,16 @@
 from typing import Annotated, Literal, NotRequired, TypedDict
 
 from splitbrain import __version__
-from splitbrain.harness.basics.json_types import Json, JsonObject, VerdictName, checked_by, declared_by, default
+from splitbrain.harness.basics.json_types import (
+    Json,
+    JsonObject,
+    VerdictName,
+    between,
+    checked_by,
+    declared_by,
+    default,
+    matching,
+)
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument
 from splitbrain.harness.history.faults import FaultDocument
 
@@ -281,9 +290,9 @@ class RefusedClientsDocument(TypedDict):
 
     side: SideName
     """Whether a fault had stopped the node, had cut it off from the majority, or neither."""
-    nodes: list[str]
+    nodes: list[Annotated[str, matching(r"^[A-Za-z0-9_.-]+$")]]
     """That node, and the others of its side whose clients were refused for at least half of the same time."""
-    seconds: float
+    seconds: Annotated[float, between(0, 1 << 63)]
     is_open: bool
     """Whether it lasted until the end of the load, so that `seconds` is a lower bound."""
     lasts_until_heal: bool

@@ -2,7 +2,7 @@
 """The figures of one run, and their wording: failovers, longest outage, lost writes, replicas and models."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Annotated, Self, cast, get_args
+from typing import TYPE_CHECKING, Annotated, Self, get_args
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
@@ -25,18 +25,6 @@ SIDES: tuple[SideName, ...] = get_args(SideName)
 def _in_order(models: dict[str, bool | None]) -> dict[str, bool | None]:
     """Leaves out unknown names, so that a stored file cannot put its own text into a table or a claims file."""
     return {rung.name: models[rung.name] for rung in LADDER if rung.name in models}
-
-
-class RefusedClients(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base class
-    """The longest refusal of writes on one side of a run's faults. `RefusedClientsDocument` describes the fields."""
-
-    model_config = ConfigDict(frozen=True, defer_build=True)
-
-    side: SideName
-    nodes: tuple[_Node, ...]
-    seconds: _Seconds
-    is_open: bool = False
-    lasts_until_heal: bool = False
 
 
 class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base class
@@ -65,7 +53,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
     outage_s: _Seconds | None = None
     is_outage_open: bool = False
     outage_share: _Share | None = None
-    refused_clients: tuple[RefusedClients, ...] | None = None
+    refused_clients: list[RefusedClientsDocument] | None = None
     acknowledged_writes: _Count | None = 0
     lost_writes: _Count | None = None
     loss_duration_s: _Seconds | None = None
@@ -80,7 +68,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
         return None if raw is None else reading.instance(cls, raw)
 
     def refused_clients_json(self) -> list[RefusedClientsDocument] | None:
-        return cast("list[RefusedClientsDocument] | None", self.model_dump(mode="json")["refused_clients"])
+        return self.refused_clients
 
     @property
     def is_outage_exact(self) -> bool:
@@ -161,7 +149,7 @@ def summary_line(
         else "",
     ]
     if impact.refused_clients and not has_one_node:
-        sides = refusals_in_words(impact.refused_clients_json(), lambda refused: _by_nodes(refused, "for "))
+        sides = refusals_in_words(impact.refused_clients, lambda refused: _by_nodes(refused, "for "))
         parts.append(f"writes refused by {sides}")
     if impact.rival_primaries:
         parts.append(rivalry_in_words(impact.rival_primaries))
@@ -182,7 +170,7 @@ def summary_rows(
         ("acknowledged writes lost", lost, doubts.get("lost_writes", "")),
     ]
     if impact.refused_clients is not None and not has_one_node:
-        found.insert(0, ("writes refused", refusals_in_words(impact.refused_clients_json()), ""))
+        found.insert(0, ("writes refused", refusals_in_words(impact.refused_clients), ""))
     if not has_one_node:
         found.insert(0, ("failovers", NOT_MEASURED if impact.failovers is None else f"{impact.failovers:,}", ""))
         found.append(("replicas agreed again", agreement, doubts.get("replicas_agree", "")))

@@ -13,8 +13,9 @@ from splitbrain.harness.basics.json_types import Json, JsonObject, required_exce
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument, Loss, Result
 from splitbrain.harness.contracts.target import detached_nodes
+from splitbrain.harness.documents.run import RefusedClientsDocument
 from splitbrain.harness.history.faults import phase_marks
-from splitbrain.harness.impact.figures import Impact, RefusedClients
+from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.impact.losses import loss_duration_s, loss_of, recorded_rivals, rivals_seen_by_clients
 from splitbrain.harness.impact.models import CONVERGES, Ladder, agreement_of, only_tried
 from splitbrain.harness.impact.outage import Outage, longest_outage, outages, refused_clients, why_unmeasurable
@@ -90,10 +91,10 @@ class Facts:
         return None if self.why_outage_is_unknown else longest_outage(self._outages)
 
     @cached_property
-    def refused_clients(self) -> tuple[RefusedClients, ...] | None:
+    def refused_clients(self) -> list[RefusedClientsDocument] | None:
         if self.why_writes_are_unknown or not self.writes or self._why_stalls_hide_outage():
             return None
-        return tuple(refused_clients(self.history, self.writes, self._true_refusals))
+        return refused_clients(self.history, self.writes, self._true_refusals)
 
     @cached_property
     def _true_refusals(self) -> Collection[int]:

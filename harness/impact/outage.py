@@ -11,8 +11,9 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts.checker import Anomaly, Loss
+from splitbrain.harness.documents.run import RefusedClientsDocument, SideName
 from splitbrain.harness.history.faults import STOPPING, Effect, FaultSpan, Status, fault_spans, load_end_ns
-from splitbrain.harness.impact.figures import SIDES, RefusedClients, seconds_in_words
+from splitbrain.harness.impact.figures import SIDES, seconds_in_words
 from splitbrain.harness.impact.losses import recorded_rivals
 from splitbrain.harness.impact.shards import (
     Demand,
@@ -27,7 +28,6 @@ from splitbrain.harness.verdicts import partition_sides
 from splitbrain.harness.verdicts.stalls import Stalls
 
 if TYPE_CHECKING:
-    from splitbrain.harness.documents.run import SideName
     from splitbrain.harness.history.history import History
 
 
@@ -219,7 +219,9 @@ class _Refusal(NamedTuple):
     outage: Outage
 
 
-def refused_clients(history: History, writes: Sequence[Write], true_refusals: Collection[int]) -> list[RefusedClients]:
+def refused_clients(
+    history: History, writes: Sequence[Write], true_refusals: Collection[int]
+) -> list[RefusedClientsDocument]:
     """Returns the longest refusal on each side that had one, in the order of `SIDES`."""
     faults = [fault for fault in fault_spans(history) if fault.status is not Status.SKIPPED]
     of_nodes, rejected = _by_node(writes), _by_node(rejected_writes(history))
@@ -299,13 +301,13 @@ def _shared_ns(one: Outage, other: Outage) -> int:
     return min(one.end_ns, other.end_ns) - max(one.start_ns, other.start_ns)
 
 
-def _longest(side: SideName, refusals: Sequence[_Refusal], faults: Sequence[FaultSpan]) -> RefusedClients:
+def _longest(side: SideName, refusals: Sequence[_Refusal], faults: Sequence[FaultSpan]) -> RefusedClientsDocument:
     """Also names the side's other nodes whose clients were refused for at least half of the same time."""
     worst = max((refusal.outage for refusal in refusals), key=lambda outage: outage.seconds)
     nodes = {node for node, outage in refusals if 2 * _shared_ns(outage, worst) >= worst.end_ns - worst.start_ns}
-    return RefusedClients(
+    return RefusedClientsDocument(
         side=side,
-        nodes=tuple(sorted(filter(None, nodes))),
+        nodes=sorted(filter(None, nodes)),
         seconds=worst.seconds,
         is_open=worst.is_open,
         lasts_until_heal=any(worst.start_ns + _NOTICEABLE_NS <= fault.end_ns <= worst.end_ns for fault in faults),

@@ -1,5 +1,6 @@
 """An option is declared once, and means the same in every command."""
 
+import json
 import re
 from collections import defaultdict
 from pathlib import Path
@@ -10,6 +11,7 @@ import pytest
 
 from splitbrain.harness.cli import campaign, declarations
 from splitbrain.harness.cli.main import cli
+from splitbrain.harness.search.space import menu
 from tests.product.docs.command_reference import STATED_DEFAULT, commands, options
 
 OTHER_MEANINGS = {
@@ -82,3 +84,22 @@ def test_the_two_searches_differ_only_in_defaults(test: str, as_campaign: str, m
 
     monkeypatch.setattr(campaign, "run_campaign", lambda targets, **given: (list(targets), given))
     assert arguments(f"test raft {test}") == arguments(f"campaign raft {as_campaign}")
+
+
+@pytest.mark.parametrize("command", ["test", "campaign"])
+def test_a_search_aims_a_fault_at_a_role_as_a_run_does(
+    command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def stop_at_search(specs: Any, bounds: Any, *_: Any) -> None:
+        raise StopIteration(menu(specs[0], bounds))
+
+    roles = {role: {"command": "sleep 9"} for role in ("db", "web", "idle")}
+    fields = {"roles": roles, "spare": ["idle"], "client": {"command": ["cat"], "workloads": ["register"]}}
+    (tmp_path / "kv.yaml").write_text(json.dumps(fields))
+    monkeypatch.setattr(campaign, "_searches", stop_at_search)
+    with pytest.raises(StopIteration) as stop:
+        cli.main([command, str(tmp_path / "kv.yaml"), "--nemesis", "kill@db,pause"], standalone_mode=False)
+    exposed = {
+        family: [role for role in roles if stop.value.value.exposed(family, role)] for family in ("kill", "pause")
+    }
+    assert exposed == {"kill": ["db"], "pause": ["db", "web"]}

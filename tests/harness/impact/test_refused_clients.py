@@ -32,7 +32,7 @@ def figures(fate: Callable[[str, float], Type | str], *, every_s: float = 0.5, i
 
 
 def refused(impact: Impact) -> str:
-    return impact_figures.refusals_in_words(impact.refused_clients_json())
+    return impact_figures.refusals_in_words(impact.refused_clients)
 
 
 def test_a_served_minority_does_not_hide_a_refused_majority() -> None:

@@ -71,4 +71,4 @@ def test_a_primary_that_pgpool_has_detached_is_a_note(tmp_path: Path) -> None:
     assert "pg1 is detached: pg2 has replaced it, it has not rejoined, and it serves no client" in outcome.notes
     figures = outcome.impact.figures
     assert (figures.failovers, figures.rival_primaries, figures.is_loss_exact) == (1, (), True)
-    assert [side.lasts_until_heal for side in figures.refused_clients] == [False]
+    assert [side["lasts_until_heal"] for side in figures.refused_clients] == [False]

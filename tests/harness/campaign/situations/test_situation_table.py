@@ -10,7 +10,7 @@ from splitbrain.harness.campaign import situations
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.campaign.situations import situation_table
 from splitbrain.harness.campaign.summary import Invocation, outline
-from splitbrain.harness.impact.figures import Impact, RefusedClients
+from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.situations import situation_of
@@ -92,7 +92,7 @@ def test_the_outage_of_one_shard_comes_with_its_share() -> None:
 
 
 def test_a_served_minority_does_not_hide_a_refused_majority() -> None:
-    majority = RefusedClients(side="connected", nodes=("n1", "n2"), seconds=96, lasts_until_heal=True)
+    majority = {"side": "connected", "nodes": ["n1", "n2"], "seconds": 96, "is_open": False, "lasts_until_heal": True}
     refused = measured(2, outage_s=1.3, refused_clients=(majority,), lost_writes=9, loss_duration_s=10)
     assert cells(measured(refused_clients=()))[1] == "none"
     assert cells(measured(refused_clients=()), refused)[1:3] == [
