@@ -10,7 +10,7 @@ the parts of other levels, and then the rows, columns and sections that have bec
 
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Flag, auto
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, cast
 
 from splitbrain.harness.basics.text import printable
 
@@ -63,9 +63,8 @@ Text = str | Span | Sequence[str | Span]
 
 
 def spans(text: Text) -> list[Span]:
-    if isinstance(text, Span):
-        return [text]
-    parts = [text] if isinstance(text, str) else text
+    # mypy does not rule out a `Span` here, because that is a sequence too.
+    parts = cast("Sequence[str | Span]", [text] if isinstance(text, str | Span) else text)
     return [Span(part) if isinstance(part, str) else part for part in parts]
 
 
