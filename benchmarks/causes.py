@@ -16,8 +16,9 @@ from typing import Any
 
 from benchmarks.common import Parser, positive
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.attempts import attempts, try_plan
+from splitbrain.harness.batch.attempts import Attempts, try_plan
 from splitbrain.harness.batch.failure_identity import KnownFailure
+from splitbrain.harness.batch.pool import WorkerPool
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.failures.reduction import StoredReduction
 from splitbrain.harness.history.faults import family_of
@@ -146,7 +147,7 @@ def measured(seed: int, runs_root: Path) -> Result | None:
         return [id for id in ids if any(family_of(id) in fault for fault in bug.innocent)]
 
     reduction = StoredReduction(folder, failure)
-    with attempts(1, failure) as pool:
+    with Attempts(WorkerPool(1), failure) as pool:
         reduction.run(pool, lambda _share: True)
     cause = reduction.cause
     guilty = [id for id in plan.timed_faults if id not in innocent(plan.timed_faults)]

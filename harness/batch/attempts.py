@@ -26,7 +26,8 @@ from splitbrain.harness.batch.evidence import (
 )
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, KnownFailure
 from splitbrain.harness.batch.judged_run import Job, execute
-from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
+from splitbrain.harness.batch.machines import choose_pool
+from splitbrain.harness.batch.pool import Pool
 from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import Series
@@ -207,16 +208,14 @@ def _why(outcome: Outcome) -> str:
     return "" if outcome.verdict is Verdict.PASS else outcome.problem or next(unmet, "no claim was checked")
 
 
-def jobs_for(plan: Plan, jobs: int | None = None) -> int:
-    """Returns how many runs of a plan may execute at once. Parallel runs on a real cluster would disturb each other.
-
-    `jobs` is the number that the user has asked for, if any.
-    """
+def workers_for(plan: Plan, jobs: int | None = None, ray: str | None = None) -> Pool:
+    """Returns the workers for the options `--jobs` and `--ray`. Runs on a real cluster would disturb each other."""
+    count, pool = choose_pool(ray, jobs, [plan])
     if plan.cluster.name == "sim":
-        return jobs or local_processors()
+        return pool(count)
     if jobs and jobs > 1:
         _log.warning("note: --jobs applies only to simulated runs; runs on %s execute one at a time", plan.cluster.name)
-    return 1
+    return pool(1)
 
 
 class Attempts(Runner):
@@ -226,8 +225,9 @@ class Attempts(Runner):
         self,
         pool: Pool,
         failure: KnownFailure | None,
-        begun: Callable[[Plan], object],
-        with_patterns: bool,
+        begun: Callable[[Plan], object] = lambda plan: None,
+        *,
+        with_patterns: bool = False,
         others: Sequence[Json] | None = None,
     ) -> None:
         super().__init__(pool)
@@ -250,16 +250,3 @@ class Attempts(Runner):
 
     def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:
         return next((one for one in self.of(plans) if one.failed), None)
-
-
-def attempts(
-    jobs: int,
-    failure: KnownFailure | None,
-    begun: Callable[[Plan], object] = lambda plan: None,
-    *,
-    with_patterns: bool = False,
-    others: Sequence[Json] | None = None,
-    pool: Callable[[int], Pool] = WorkerPool,
-) -> Attempts:
-    """Returns a context manager with `jobs` workers of a `pool` from `machines.choose_pool`."""
-    return Attempts(pool(jobs), failure, begun, with_patterns, others)

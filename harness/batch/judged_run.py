@@ -169,13 +169,6 @@ def execute(job: Job, runs_root: Path | None = None, cpu_limit_s: float = math.i
     return replace(run, cpu_s=run.cpu_s + process_cpu_s() - judged_cpu_s, is_cached=recorded.has_reused)
 
 
-def run_and_judge(
-    plan: Plan, expects: Sequence[Any], runs_root: Path, keeping: KeepPolicy, observe: Observe | None = None
-) -> JudgedRun:
-    """Executes a plan in this process, without a limit."""
-    return execute(Job(plan, expects, keeping, observe), runs_root)
-
-
 def _run_and_judge(job: Job, runs_root: Path | None, cpu_limit_s: float) -> JudgedRun:
     began, began_cpu_s = time.monotonic(), process_cpu_s()
     subjects, study = job.subjects, job.study

@@ -17,7 +17,7 @@ from splitbrain.harness.basics.errors import SplitbrainError, UsageError
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import builds
-from splitbrain.harness.batch.attempts import attempts, jobs_for
+from splitbrain.harness.batch.attempts import Attempts, workers_for
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.builds import change_in_words
 from splitbrain.harness.batch.evidence import CONFIDENCE, RARER
@@ -140,7 +140,7 @@ def _test(verification: Verification, settings: Settings) -> None:
     """Each failure may take as much CPU time as two reductions, or as the whole search if that is more."""
     failure, build = verification.failure, verification.build
     search_cpu_s = min(settings.cpu_budget_s, settings.budget_s * settings.workers)
-    with attempts(jobs_for(build, settings.workers), failure, others=failure.others_in(build)) as pool:
+    with Attempts(workers_for(build, settings.workers), failure, others=failure.others_in(build)) as pool:
         pool.budget = Budget(cpu_s=max(_REDUCTIONS * budget_cpu_s(), search_cpu_s), may_include_start=False)
         verification.test_new_build(pool)
 

@@ -96,8 +96,7 @@ def explained(
     ray: str | None = None,
 ) -> Explanation:
     """Runs the experiments with a progress line, and updates the finding and its report, also after an interrupt."""
-    from splitbrain.harness.batch.attempts import attempts, jobs_for
-    from splitbrain.harness.batch.machines import choose_pool
+    from splitbrain.harness.batch.attempts import Attempts, workers_for
     from splitbrain.harness.failures.explain import Experiments
     from splitbrain.harness.failures.findings import publish, save_smallest
     from splitbrain.harness.failures.reduction import wait_longer
@@ -110,14 +109,14 @@ def explained(
     plan = stored.read_plan(folder)
     if ray and folder.files.is_dir():
         raise UsageError(f"--ray cannot explain {folder.path}: only this machine has the files of an imported run")
-    jobs, workers = choose_pool(ray, jobs if ray else jobs_for(plan, jobs), [plan])
+    workers = workers_for(plan, jobs, ray)
     with with_imported_files(folder):
-        experiments = Experiments(folder, failure, budget_s, runs_max, jobs, cpu_budget_s)
+        experiments = Experiments(folder, failure, budget_s, runs_max, workers.count, cpu_budget_s)
         others = failure.others_in(experiments.reduction.recorded.plan)
         try:
             with (
                 AttemptsProgress("explaining", lambda: experiments.stage, budget_s, cpu_budget_s) as progress,
-                attempts(jobs, failure, progress.tell, with_patterns=True, others=others, pool=workers) as pool,
+                Attempts(workers, failure, progress.tell, with_patterns=True, others=others) as pool,
             ):
                 experiments.run(pool)
                 if experiments.reduction.replays or pool.budget.within():

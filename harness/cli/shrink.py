@@ -10,6 +10,7 @@ from splitbrain.harness.cli.options import (
     claim_option,
     json_option,
     limit_s,
+    ray_option,
     run_argument,
     runs_option,
     tries_option,
@@ -24,6 +25,7 @@ REPEATS, REPEATS_MAX = 3, 100
 @claim_option
 @tries_option(200)
 @batch_options("5m")
+@ray_option
 @click.option(
     "--repeat",
     type=click.IntRange(1, REPEATS_MAX),
@@ -48,6 +50,7 @@ def command(
     clients: int | None,
     jobs: int | None = None,
     cpu_budget: str | None = None,
+    ray: str | None = None,
 ) -> int:
     """Find a smaller run that violates the same claim as the failed RUN, with fewer faults, nodes, clients and keys.
 
@@ -72,7 +75,7 @@ def command(
     if shrinker.is_simulated and repeat is not None:
         raise UsageError(f"--repeat applies only to real clusters, but {run} is a simulated run")
     try:
-        shrinker.search(jobs, clients)
+        shrinker.search(jobs, clients, ray)
         outcome = shrinker.saved_run(runs_root)
     except KeyboardInterrupt:
         shrinker.show_plan(as_json, is_interrupted=True)

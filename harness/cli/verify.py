@@ -15,6 +15,7 @@ from splitbrain.harness.cli.options import (
     failure_and_target_arguments,
     json_option,
     limit_s,
+    ray_option,
     runs_option,
 )
 from splitbrain.harness.terminal.output import echo, say
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     help="Confidence that is required to call the failure fixed.",
 )
 @batch_options("15m")
+@ray_option
 @click.option(
     "--add-to",
     "claims",
@@ -58,6 +60,7 @@ def command(
     as_json: bool,
     jobs: int | None = None,
     cpu_budget: str | None = None,
+    ray: str | None = None,
 ) -> int:
     """Tell whether TARGET has fixed the failure of RUN, by default the latest failed run.
 
@@ -74,7 +77,7 @@ def command(
       splitbrain verify runs/etcd/20261126T120000-7 etcd@3.5.6 --add-to claims.yaml
       splitbrain verify redis:sync=always
     """
-    from splitbrain.harness.batch.attempts import attempts, jobs_for
+    from splitbrain.harness.batch.attempts import Attempts, workers_for
     from splitbrain.harness.batch.failure_identity import KnownFailure
     from splitbrain.harness.documents.run_directory import RunFolder
     from splitbrain.harness.failures import new_build
@@ -107,7 +110,7 @@ def command(
         try:
             with (
                 AttemptsProgress("verifying", lambda: verification.activity, budget_s, cpu_budget_s) as progress,
-                attempts(jobs_for(plan, jobs), failure, progress.tell, others=others) as pool,
+                Attempts(workers_for(build, jobs, ray), failure, progress.tell, others=others) as pool,
             ):
                 verification.run(pool, budget_s, cpu_budget_s)
         except KeyboardInterrupt:

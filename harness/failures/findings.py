@@ -14,7 +14,7 @@ from splitbrain.harness.basics.errors import UsageError, explaining
 from splitbrain.harness.basics.process import Cost
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.batch import builds
-from splitbrain.harness.batch.attempts import attempts, jobs_for
+from splitbrain.harness.batch.attempts import Attempts, workers_for
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.builds import change_in_words
 from splitbrain.harness.batch.failure_identity import KnownFailure
@@ -219,7 +219,7 @@ def continue_reduction(reduction: StoredReduction, jobs: int | None, whole: Budg
         return
     plan, limit = reduction.recorded.plan, Cost(math.inf, budget_cpu_s())
     limit = limit.at_most(whole.left) if whole else limit
-    with attempts(jobs_for(plan, jobs), reduction.failure, others=reduction.failure.others_in(plan)) as pool:
+    with Attempts(workers_for(plan, jobs), reduction.failure, others=reduction.failure.others_in(plan)) as pool:
         pool.budget = Budget(limit.wall_s, limit.cpu_s, may_include_start=False)
         reduction.run(pool, pool.budget.within)
 

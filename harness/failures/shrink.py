@@ -12,7 +12,7 @@ from splitbrain.harness.basics.errors import HarnessError
 from splitbrain.harness.basics.plugins import printed_expectation
 from splitbrain.harness.basics.process import termination_as_interrupt
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.attempts import Attempt, Attempts, attempts, jobs_for
+from splitbrain.harness.batch.attempts import Attempt, Attempts, workers_for
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.documents import reading
@@ -58,7 +58,7 @@ class Shrinker:
         self._tries, self._made = tries, 0
         self._has_recurred = False
         self._is_stopped = True
-        self._jobs = 1
+        self._jobs: int | None = 1
         self._errors: list[str] = []
         self._repeated = self._failed = 0
 
@@ -66,15 +66,16 @@ class Shrinker:
     def has_smaller_plan(self) -> bool:
         return self._smallest != self.original
 
-    def search(self, jobs: int | None, clients: int | None = None) -> None:
+    def search(self, jobs: int | None, clients: int | None = None, ray: str | None = None) -> None:
         reduction, budget, limit = self._reduction, self._budget, self._budget.limit
-        self._jobs = jobs_for(self.original, jobs)
+        workers = workers_for(self.original, jobs, ray)
+        self._jobs = None if ray else workers.count  # the saved run is reduced on this machine
         note_other_version(self._folder)
         announce_needs(self.original)
         self._keep_smallest()
         with (
             AttemptsProgress("shrinking", lambda: reduction.status, limit.wall_s, limit.cpu_s) as progress,
-            attempts(self._jobs, self._failure, progress.tell) as pool,
+            Attempts(workers, self._failure, progress.tell) as pool,
         ):
             pool.budget = budget
             try:

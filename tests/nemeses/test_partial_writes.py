@@ -12,13 +12,14 @@ import pytest
 
 import splitbrain
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.plans import targets
 from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.search.chooser import Chooser
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.schedule import with_deadline
 from splitbrain.harness.search.space import Bounds, menu
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 pytestmark = [pytest.mark.system, needs_supervisor]

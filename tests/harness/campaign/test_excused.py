@@ -6,11 +6,12 @@ import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.evidence import rate_bound
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.campaign import results
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search.record import Recorder
 from tests.harness.campaign.runs import ran
+from tests.support.judging import run_and_judge
 
 
 @pytest.mark.system

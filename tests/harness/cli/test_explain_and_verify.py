@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.attempts import attempts
+from splitbrain.harness.batch.attempts import Attempts
 from splitbrain.harness.batch.failure_identity import KnownFailure
+from splitbrain.harness.batch.pool import WorkerPool
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures.explain import Experiments
 from tests.harness.cli.conftest import Splitbrain, wait_until
@@ -70,7 +71,7 @@ def test_a_small_budget_goes_to_the_necessary_faults(splitbrain: Splitbrain) -> 
     folder = RunFolder(splitbrain.folder / splitbrain.json("run", "--plan", "plan.yaml")["run"])
     failure = KnownFailure.of(folder, None, "explain")
     experiments = Experiments(folder, failure, budget_s=3600, runs_max=5, jobs=1)
-    with attempts(1, failure, lambda plan: None) as pool:
+    with Attempts(WorkerPool(1), failure, lambda plan: None) as pool:
         experiments.run(pool)
     assert (experiments.found.needed, experiments.found.runs) == (["pause-1", "kill-1"], 5)
 

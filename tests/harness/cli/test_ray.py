@@ -138,6 +138,18 @@ def test_a_failure_has_the_same_explanation(splitbrain: Any, cluster: RayCluster
     assert there["is_complete"] and there["cause"]["rate"]["failed"] and there["continuations"]
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("command", "field"), [("shrink", "verdict"), ("verify", "old")])
+def test_a_failure_is_shrunk_and_verified_alike(splitbrain: Any, cluster: RayCluster, command: str, field: str) -> None:
+    (splitbrain.folder / "plan.yaml").write_text(STALE_READ)
+    first, second = (splitbrain.json("run", "--plan", "plan.yaml")["run"] for _ in range(2))
+    there, here = there_and_here(splitbrain, cluster, (command, first), (command, second))
+    assert (there[field], there["exit_code"]) == (here[field], 1)
+    assert (splitbrain.folder / first / "failures.json").read_text() == (
+        splitbrain.folder / second / "failures.json"
+    ).read_text()
+
+
 def test_a_comparison_has_the_same_figures(splitbrain: Any, cluster: RayCluster) -> None:
     words = ("compare", "multi-leader", "--workload", "register", "--nodes", "2", "--time", "2s", "--seed", "1")
     there, here = there_and_here(splitbrain, cluster, (*words, "--no-extra-runs"))

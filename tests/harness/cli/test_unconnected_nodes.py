@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.observers.network import UNCONNECTED_FILE, UNCONNECTED_HEADLINE, Unconnected
 from splitbrain.harness.plans.plan import Plan
@@ -17,6 +17,7 @@ from tests.harness.cli.conftest import Splitbrain
 from tests.harness.documents.validation import defect
 from tests.harness.search.planning import described
 from tests.support import images, selftest_stores
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_namespaces, needs_supervisor
 
 SHORT = ("--time", "1s", "--settle", "0s", "--seed", "1")

@@ -13,6 +13,7 @@ from splitbrain.harness.cli.main import cli
 from splitbrain.harness.explaining import runs
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.terminal import output
+from tests.support.judging import run_and_judge
 
 pytestmark = pytest.mark.system
 
@@ -82,7 +83,7 @@ def test_a_gate_whose_outputs_fail(exit_code: Callable[..., int], monkeypatch: p
 def test_a_run_of_a_gate_whose_witness_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(judged_run, "witness", panic)
     monkeypatch.setattr(runs, "retrace_messages", panic)
-    run = judged_run.run_and_judge(Plan.build(PLAN), ["linearizable"], tmp_path, judged_run.Keep.FAILURES)
+    run = run_and_judge(Plan.build(PLAN), ["linearizable"], tmp_path, judged_run.Keep.FAILURES)
     assert run.judged[0].verdict is Verdict.FAIL and "index out of bounds" in run.judged[0].sightings[0].witness[0]
 
 

@@ -100,7 +100,7 @@ def verify(failed, failure):
     rate = record.FailureRate.of(failure, plan).model_copy(update={"tried": 12, "failed": 12})
     (failed.folder.path / "failure-rate.json").write_text(rate.model_dump_json())
     verification = Verification(failed.folder, failure, plan, confidence=0.5)
-    verification.run(Attempts(InProcess(1), failure, lambda _: None, False, others=[]), budget_s=3600)
+    verification.run(Attempts(InProcess(1), failure, others=[]), budget_s=3600)
     return verification
 
 

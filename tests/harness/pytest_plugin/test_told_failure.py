@@ -5,9 +5,10 @@ import sys
 
 import pytest
 
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.plans.plan import Plan
 from tests.harness.pytest_plugin.project import Project
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_namespaces
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.clusters.sim.machine import Process
 from splitbrain.harness.contracts.checker import Claim
@@ -19,6 +19,7 @@ from splitbrain.harness.running import corrections
 from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.running.run import conclude
 from splitbrain.harness.running.withdrawals import RecordedRun
+from tests.support.judging import run_and_judge
 from tests.support.observations import Script
 
 KILL = {"nemeses": [{"name": "kill", "targets": ["n1"]}], "fault_times": {"kill-1": {"at": 0.1, "lasts": 0.3}}}

@@ -11,7 +11,7 @@ import pytest
 from splitbrain.harness.basics.errors import NodeError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.cli import compare
 from splitbrain.harness.compare import runs
 from splitbrain.harness.contracts.cluster import Cluster
@@ -28,6 +28,7 @@ from splitbrain.harness.running.run import conclude
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.partition import Partition
 from splitbrain.nemeses.victims import resolve as resolve_victims
+from tests.support.judging import run_and_judge
 
 Heal = Callable[[], Awaitable[Mapping[str, Evidence]]]
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.plans.plan import BEFORE_SETUP, Plan
 from splitbrain.harness.search import measuring
@@ -19,6 +19,7 @@ from splitbrain.harness.search.readings import Instruments, Readings
 from splitbrain.harness.search.space import SearchSpace
 from tests.harness.search.planning import described
 from tests.harness.search.searching import plans_of
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 pytestmark = needs_supervisor

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.batch.runner import step_through
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search.candidates import Candidates
@@ -17,6 +17,7 @@ from splitbrain.harness.search.space import Bounds, menu
 from splitbrain.harness.verdicts.failovers import Ending
 from tests.harness.search.planning import described, first_plans, plans_named
 from tests.harness.search.searching import plans_of, space_claiming
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 EVERY_FAULT = "kill power partition pause packet clock"

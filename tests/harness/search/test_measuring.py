@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.campaign import phases
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.plans.experiment import resolve
@@ -20,6 +20,7 @@ from splitbrain.harness.search.profile import Profile, RoleDependency
 from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
 from tests.harness.search.planning import described, first_plans, measure, plans_named
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 from tests.targets.test_program_runs import SERVER
 

@@ -5,13 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.search.candidates import Candidate, Candidates
 from splitbrain.harness.search.measuring import measuring_runs
 from splitbrain.harness.search.profile import Profile, RoleDependency
 from splitbrain.harness.search.readings import Instruments, Readings, profile_of
 from tests.harness.search.planning import described
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 SOURCE = """

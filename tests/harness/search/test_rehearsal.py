@@ -11,7 +11,7 @@ import pytest
 from splitbrain.harness.basics.errors import ClusterError, Unsupported
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import JudgedRun
-from splitbrain.harness.batch.judged_run import Job, Keep, execute, run_and_judge
+from splitbrain.harness.batch.judged_run import Job, Keep, execute
 from splitbrain.harness.campaign import phases
 from splitbrain.harness.campaign.runner import Settings, running
 from splitbrain.harness.history.operation import PHASE, Operation, Type
@@ -24,6 +24,7 @@ from splitbrain.harness.search.readings import Instruments, Readings, profile_of
 from splitbrain.harness.search.record import Recorder
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
 from tests.harness.search.planning import described, first_plans
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 SETS = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))

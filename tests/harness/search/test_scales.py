@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.plans import targets
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import PluginSpec
@@ -24,6 +24,7 @@ from splitbrain.harness.search.profile import Profile, RoleDependency
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
 from tests.harness.search.planning import described, first_plans, plans_named
 from tests.harness.search.searching import space_claiming
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 RAFT = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))

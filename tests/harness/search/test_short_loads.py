@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.campaign.results import verdict
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
@@ -25,6 +25,7 @@ from splitbrain.harness.search.space import SearchSpace
 from splitbrain.harness.verdicts.rule import Coverage, FamilyCoverage, gaps
 from tests.harness.campaign.runs import PASS, UNSURE, ran
 from tests.harness.search.planning import described, first_plans, plans_named
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 MEASURED = Profile(load_s=0.2, groups=(), syncing=("store",))

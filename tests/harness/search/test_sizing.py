@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.units import duration_s
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.running.admission import admit
@@ -18,6 +18,7 @@ from splitbrain.harness.search.costs import MEASURING_MAX, RUN_MAX, Costs, cost_
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.space import Bounds, menu
 from tests.harness.search.planning import described, first_plans, measure
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
 RAFT = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))

@@ -11,7 +11,7 @@ import pytest
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import evidence
 from splitbrain.harness.batch.attempts import try_plan
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.compare import runs
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.plans.experiment import resolve
@@ -22,6 +22,7 @@ from splitbrain.harness.running.run import conclude, keep
 from splitbrain.harness.running.withdrawals import RecordedRun, Verdicts, is_violated, withdrawn
 from splitbrain.harness.verdicts.judge import ClaimVerdict
 from splitbrain.harness.verdicts.rule import RunResult
+from tests.support.judging import run_and_judge
 
 MANUAL = Path(__file__).parents[3] / "docs" / "verdict-rules.md"
 WHY = "a new reason"

@@ -22,6 +22,7 @@ from splitbrain.targets.stores.servers.state_machine import is_read_only
 from splitbrain.targets.toy import EVERYTHING, Toy
 from tests.quality.verdicts.slow_stores import NEVER_S, CatchingUp
 from tests.quality.verdicts.stores import _apply, _steps
+from tests.support.judging import run_and_judge
 
 TIME_S = 20
 _PLAN = {
@@ -77,7 +78,7 @@ def test_a_run_stops_once_an_element_stays_away(tmp_path: Path, for_s: float, ve
 @pytest.mark.system
 def test_a_gate_repeats_a_run_that_it_stopped_in_vain(tmp_path: Path, monkeypatch: Any) -> None:
     monkeypatch.setattr(judged_run, "resolve", lambda plan: blanking(plan, 8))
-    run = judged_run.run_and_judge(Plan.build(_PLAN), ["set-full"], tmp_path, judged_run.Keep.ALL)
+    run = run_and_judge(Plan.build(_PLAN), ["set-full"], tmp_path, judged_run.Keep.ALL)
     assert [claim.verdict for claim in run.judged] == [Verdict.PASS]
     assert list(tmp_path.glob("*/*")) == [Path(run.folder)]
     assert load_s(History.read(RunFolder(Path(run.folder)).history)) == TIME_S

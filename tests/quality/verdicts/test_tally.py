@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.attempts import try_plan
 from splitbrain.harness.batch.failure_identity import JudgedRun
-from splitbrain.harness.batch.judged_run import Keep, _judged, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep, _judged
 from splitbrain.harness.campaign import results
 from splitbrain.harness.campaign.recording import summary
 from splitbrain.harness.compare.findings import Runs
@@ -34,6 +34,7 @@ from splitbrain.harness.selftest import published, selftest
 from splitbrain.harness.selftest.selftest import Scorecard
 from splitbrain.harness.verdicts import judge
 from tests.harness.gate.test_case_status import CLEAN, LOST, UNSURE, after, standing
+from tests.support.judging import run_and_judge
 from tests.support.tiers import examples
 
 CLAIMS = ("linearizable", "converges")

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.campaign import phases
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.clusters.programs.cluster import ProgramsCluster
@@ -27,6 +27,7 @@ from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
 from splitbrain.harness.verdicts.failovers import Ending
 from tests.harness.search.planning import measure
+from tests.support.judging import run_and_judge
 from tests.support.tiers import examples
 
 STORE = "standby_store:pair"

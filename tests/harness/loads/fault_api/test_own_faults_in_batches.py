@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.attempts import attempts
+from splitbrain.harness.batch.attempts import Attempts
 from splitbrain.harness.batch.failure_identity import KnownFailure
-from splitbrain.harness.batch.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.judged_run import Keep
+from splitbrain.harness.batch.pool import WorkerPool
 from splitbrain.harness.cli.lint import lint_file
 from splitbrain.harness.contracts.nemesis import planned_faults
 from splitbrain.harness.explaining.runs import explain
@@ -22,6 +23,7 @@ from splitbrain.harness.search.effects import EffectsObserver
 from splitbrain.harness.terminal import show
 from tests.harness.loads.fault_api import shop
 from tests.harness.pytest_plugin.project import Project
+from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 from tests.support.tiers import needs
 
@@ -94,7 +96,7 @@ def test_the_regression_test_of_a_failure_with_own_faults_needs_the_test(tmp_pat
     plan, failure = outcome.experiment.plan, KnownFailure.of(outcome.folder, None, "verify")
     verification = Verification(outcome.folder, failure, plan, 0.95)
     started: list[Plan] = []
-    with attempts(1, failure, started.append) as pool:
+    with Attempts(WorkerPool(1), failure, started.append) as pool:
         verification.run(pool, budget_s=0)
     assert not started
     assert verification.old is not None
