@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.compare import rules
 from splitbrain.harness.compare.findings import NUMERIC
-from splitbrain.harness.compare.measure import stale_events
+from splitbrain.harness.compare.measure import staleness_of_reads
 from splitbrain.harness.compare.rules import Certainty, Figure, Finding
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.documents.comparison import TargetFigures, Targets
@@ -19,7 +19,7 @@ from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.faults import Effect, Status, fault_spans, load_end_ns
 from splitbrain.harness.history.history import History
-from splitbrain.harness.history.operation import READ, Type
+from splitbrain.harness.history.operation import Type
 from splitbrain.harness.plans import stored
 from splitbrain.harness.plans.factories import make
 from splitbrain.harness.verdicts.judge import Checks
@@ -53,7 +53,7 @@ def operations(run: str | os.PathLike[str]) -> pandas.DataFrame:
     reads. `side` is `majority` or `minority` if the operation was sent during a partition.
 
     What is unknown is missing: the latency of an operation without a definite outcome, the side outside partitions, and
-    `stale` for anything but a successful read that the workload can judge.
+    `stale` for anything but a successful read of the load that the workload can judge.
 
     Raises `UsageError` if the directory holds no run, and `HistoryError` if its history is damaged.
     """
@@ -62,7 +62,8 @@ def operations(run: str | os.PathLike[str]) -> pandas.DataFrame:
     folder = RunFolder.find(Path(run))
     plan, history = stored.read_plan(folder), History.read(folder.history)
     answers, indices = client_answers(history), history.column("index")
-    stale = stale_events(Checks(history, make("workloads", plan.workload, concurrency=plan.concurrency), Budget()))
+    workload = make("workloads", plan.workload, concurrency=plan.concurrency)
+    stale = staleness_of_reads(Checks(history, workload, Budget())) or {}
     cuts = [fault for fault in fault_spans(history) if fault.has(Effect.CUTS) and fault.status is not Status.SKIPPED]
     timeline, end_ns = regimes(cuts, plan.node_names), load_end_ns(history)
 
@@ -83,7 +84,7 @@ def operations(run: str | os.PathLike[str]) -> pandas.DataFrame:
             (ended.time - sent.time) / 1e6 if ended and ended.type is not Type.INFO else None,
             ended.type.label if ended else None,
             bool(answers.served[place]),
-            sent.index in stale if stale is not None and is_ok and answers.effect[place] is READ else None,
+            stale.get(sent.index),
             sent.time < end_ns,
             side.value if side in (Side.MAJORITY, Side.MINORITY) else None,
         )

@@ -3,7 +3,6 @@
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from itertools import compress
@@ -94,19 +93,15 @@ class Measure:
             return replace(result, anomalies=[loss])
         return result
 
-    def stale_reads(self) -> StaleReads | None:
-        """Counts the `reads` of the load and the `stale` ones. Returns None if the workload cannot tell them apart.
+    @cached_property
+    def staleness(self) -> dict[int, bool] | None:
+        return staleness_of_reads(self.facts.checks)
 
-        The final reads are left out, because their number depends on the number of clients.
-        """
-        if "staleness" in self._expectations:
-            load = Measure(self._experiment, _before_final_reads(self._history))
-            counts = load.facts.checks.result("stale_reads").stats
-        else:
-            counts = self._check("catches_up").stats.get("load", {}) if "catches_up" in self._expectations else {}
-        if not counts:
+    def stale_reads(self) -> StaleReads | None:
+        """Counts the `reads` of the load and the `stale` ones. Returns None if the workload cannot tell them apart."""
+        if self.staleness is None:
             return None
-        reads, stale = counts["reads"], counts["stale"]
+        reads, stale = len(self.staleness), sum(self.staleness.values())
         return {"reads": reads, "stale": stale, "share": round(stale / reads, 6) if reads else None}
 
     def latencies(self) -> dict[str, dict[str, float | None]]:
@@ -199,15 +194,23 @@ class Measure:
         return Checks(history.select(rows), checks.workload, checks.budget)
 
 
-def stale_events(checks: Checks) -> set[int] | None:
-    """Returns the invocations of the stale reads, or None if the workload cannot tell them apart."""
+def staleness_of_reads(checks: Checks) -> dict[int, bool] | None:
+    """Returns whether each successful read of the load was stale, by its invocation, or None if no checker can tell.
+
+    The final reads are left out, because their number depends on the number of clients.
+    """
     name = "stale_reads" if "staleness" in checks.names else "catches_up"
     if name == "catches_up" and not (name in checks.names and checks.result(name).stats.get("load")):
         return None
-    with suppress(HistoryError):
+    try:
         checker, history = checks.prepared(name)
-        return checker._stale_events(history)
-    return None
+        stale = checker._stale_events(history)
+    except HistoryError:
+        return None
+    answers = client_answers(history)
+    load = answers.between(0, load_end_ns(checks.history))
+    reads = (answers.index[row] for row in load if answers.effect[row] is READ and answers.outcome[row] == Type.OK)
+    return None if stale is None else {event: event in stale for event in reads}
 
 
 def has_stale_read(result: Result) -> bool:

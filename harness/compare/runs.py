@@ -15,7 +15,6 @@ from splitbrain.harness.compare.measure import (
     bounded_fields,
     count_refusals,
     final_reads_differ,
-    stale_events,
     writes_became_visible,
 )
 from splitbrain.harness.compare.rules import SINGLE_SERVER, Rule, needs_loss_workload, rule_of, why_no_model
@@ -206,7 +205,7 @@ def _cuts(history: History, nodes: list[str]) -> RunFigures:
 
 def _harms(measure: Measure, rule: Rule) -> dict[str, Harmed]:
     """Returns the further lanes of the picture. Only the first proofs are kept, so there may be more breaches."""
-    loss, stale = measure.facts.loss, stale_events(measure.facts.checks)
+    loss, stale = measure.facts.loss, {event for event, is_stale in (measure.staleness or {}).items() if is_stale}
     results = map(measure.result, rule.checkers if rule.is_invariant else ())
     anomalies = [anomaly for result in results if result for anomaly in result.anomalies if "lost" not in anomaly.type]
     invocations = set(client_answers(measure.facts.history).index)
@@ -215,7 +214,7 @@ def _harms(measure: Measure, rule: Rule) -> dict[str, Harmed]:
     return {
         **({anomalies[0].type.replace("-", " "): Harmed(breaches, is_exact=False)} if anomalies else {}),
         "lost a write": Harmed(loss.events, WRITE, is_exact=loss.is_exact and len(loss.events) == loss.count),
-        "read old data": Harmed(stale or (), READ),
+        "read old data": Harmed(stale, READ),
     }
 
 
