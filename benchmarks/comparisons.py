@@ -1,6 +1,6 @@
 """Measures whether the default comparison gives each bundled store the textbook's label, and what it costs.
 
-`labels` compares each store alone, once for each seed. One seed is the hardest case, because the default is three.
+`labels` compares each store alone, once for each seed.
 `cost` measures the CPU time of two commands, in turns with another installation if `--other` names one.
 """
 
@@ -19,15 +19,15 @@ from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
 from splitbrain.harness.cli.declarations import compare as command
 
 TEXTBOOK = {
-    **dict.fromkeys(("raft", "paxos", "quorum", "primary-backup", "sharded", "sync-replicas", "shop"), "CP"),
+    **dict.fromkeys(("raft", "paxos", "quorum", "primary-backup", "sharded", "sync-replicas", "shop", "cache"), "CP"),
     **dict.fromkeys(("multi-leader", "crdt", "dynamo", "outbox", "sloppy-quorum"), "AP"),
-    **dict.fromkeys(("cache", "async-replica"), "neither"),
+    "async-replica": "neither",
 }
-"""The labels that follow from the designs. `shop` keeps its invariant by refusing orders where it is cut off."""
+"""The labels that follow from the designs. `shop` and `cache` keep their rules by refusing where they are cut off."""
 
 COMMANDS = {
-    "default": ("raft", "multi-leader", "--seed", "1", "--seeds", "3"),
-    "demo": ("raft", "multi-leader", "--workload", "bank,checkout,timeline,dns", "--seed", "1"),
+    "default": ("raft", "multi-leader", "--seed", "1"),
+    "demo": ("raft", "crdt", "--workload", "bank,checkout,timeline,dns", "--nodes", "3", "--seed", "1"),
 }
 
 
