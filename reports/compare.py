@@ -11,10 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
-from markupsafe import Markup
-
 from splitbrain.harness.basics.files import write
-from splitbrain.harness.basics.outline import Chart, Section
+from splitbrain.harness.basics.outline import Section
 from splitbrain.harness.basics.text import listed
 from splitbrain.harness.compare import rules, view
 from splitbrain.harness.compare.evidence import SERVED
@@ -23,8 +21,7 @@ from splitbrain.harness.documents.comparison import ComparisonDocument, Lane, Pi
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.reports.data import CITED_FILE, DAMAGE
 from splitbrain.reports.html import write_report
-from splitbrain.reports.outline import AddressOf, no_address, page
-from splitbrain.reports.page import environment
+from splitbrain.reports.outline import AddressOf, chart, no_address, page
 from splitbrain.reports.text import neutral
 
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
@@ -54,15 +51,14 @@ def write_comparison(document: ComparisonDocument, folder: Path) -> Path:
 
 def comparison(document: ComparisonDocument, address_of: AddressOf = no_address) -> str:
     """Renders the page."""
-    template = environment().get_template("compare_partition.html.j2")
     helpers = {"city": _city, "drawn_lanes": _drawn_lanes, "damage": rules.damage, "place_of": view.place_of}
     pictures = [
-        Chart(Markup(template.render(example=example, address_of=address_of, **helpers)))
+        chart("compare_partition.html.j2", example=example, address_of=address_of, **helpers)
         for example in view.examples_in(document)
         if any(column.get("picture") for column in example["targets"].values())
     ]
     outline = view.outline(document)
-    opening = Section("", pictures, caption=_CAPTION, id="trade-off")
+    opening = Section("", pictures, caption=_CAPTION, id="trade-off", look="bare")
     return page(outline._replace(blocks=[opening, *outline.blocks]), address_of, styles=("compare.css",))
 
 

@@ -113,9 +113,15 @@ class Runs:
 
     @property
     def lacks_own_test(self) -> bool:
-        """Whether a further run of the workload could change the label."""
-        is_settled = self.consistent.is_refuted and self.available.is_refuted
-        return not is_settled and (bool(self.gap(self.own)) or self.available.status is Status.UNTESTED)
+        """Whether a further run of the workload could change the label.
+
+        A rule that held although nodes answered while they were cut off is suspect, and always gets another test.
+        """
+        if self.consistent.is_refuted and self.available.is_refuted:
+            return False
+        answers = (sum(counts["served"] for counts in run["sides"]["minority"].values()) for run in self.own)
+        is_suspect = not self.consistent.is_refuted and max(answers, default=0) >= ASKED_MIN
+        return is_suspect or bool(self.gap(self.own)) or self.available.status is Status.UNTESTED
 
     # The findings.
 

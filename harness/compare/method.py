@@ -89,7 +89,7 @@ def _planned_runs(
 
 
 def _extra_runs(entrant: Entrant, runs: Runs) -> Steps[Runs]:
-    """Cuts off the primary if the plan has not, and looks for the lost writes that the rule itself would survive."""
+    """Tests what the plan has left open, and looks for the lost writes that the rule itself would survive."""
     for workload in filter(None, [entrant.written.workload, plans.loss_workload(entrant.written)]):
         is_needed = runs.lacks_own_test if workload == entrant.written.workload else not runs.consistent.is_refuted
         if not is_needed or entrant.obstacle or not runs.recorded or runs.stance == "outage":

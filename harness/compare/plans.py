@@ -55,6 +55,9 @@ _REQUESTS_PER_CUT = 180
 _NODE_REQUESTS_PER_CUT = 30
 """In a large cluster, a node that is cut off must still get several reads and writes of each key."""
 
+_SESSIONS_PER_NODE = 2
+"""With so few clients, each reads a key often enough to see it go back in time. Stand-ins replace those that hang."""
+
 _CONTENDED_KEYS = 2
 """The fewest keys on which a store can reorder the writes of different keys, as causal consistency forbids."""
 
@@ -170,7 +173,7 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
     """Returns one run that cuts off the primary if the target `is_led` by a known one, and then each side in turn.
 
     An unknown primary stays in office until a cut hits it, so this works on every cluster. Whatever the user's plan
-    says, the load is contended, and the cuts are long enough. Raises `UsageError`.
+    says, few clients contend for few keys, and the cuts are long enough. Raises `UsageError`.
     """
     is_own = workload == entrant.written.workload
     plan = _without_faults(entrant.written).model_copy(update={"workload": workload, "extend": 0.0, "value_size": 0})
@@ -180,7 +183,9 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
     pace = _Pace.of([contender])
     if capacity.of_nodes(contender.system):
         plan = plan.model_copy(update={"capacity": {}})  # the rate is chosen to test consistency, and may exceed it
-    [plan] = _with_spare_clients([_in_two_cities(_under_load(plan, pace, usual_recovery_s(contender), kept=()))])
+    plan = _in_two_cities(_under_load(plan, pace, usual_recovery_s(contender), kept=()))
+    few = {"arrivals": "sustained", "concurrency": _SESSIONS_PER_NODE * len(contender.system.serving)}
+    plan = _if_valid(plan.model_copy(update=few), plan)
     sides = _sides(_resolved(plan)) if is_own or not is_led else []
     victims: Sequence[str | list[str]] = [ONE_PRIMARY, *sides] if is_led else [*sides]
     held = 0 if has_known_timers(contender) else 1 if is_led else len(sides)
