@@ -53,6 +53,9 @@ _OF_THE_TARGET = ("picture", "target", "options", "has_claims", "rule", "nouns",
 DIVERGED = "its copies did not agree again"
 _MAY_HAVE_DIVERGED = "its nodes' final reads differed, so its copies may not agree again"
 
+_OVERLOADED = 0.75
+"""The share of refusals without faults beyond which a store does not work. Conflicts alone can refuse half."""
+
 
 @dataclass(frozen=True)
 class Runs:
@@ -170,9 +173,16 @@ class Runs:
         breaches = (_placed(run, why) for run in self.recorded if (why := self.breach(run)))
         if why := next(breaches, self._emptiness):
             return Finding(Status.REFUTED, why)
-        reasons = [*self._problems(), self._outage, *self._doubts(), self._divergence, *gaps]
+        reasons = [*self._problems(), self._outage, *self._overloads(), *self._doubts(), self._divergence, *gaps]
         why = next(filter(None, reasons), "")
         return Finding(Status.UNTESTED, why) if why else Finding(Status.TESTED)
+
+    def _overloads(self) -> Iterator[str]:
+        """A store keeps almost any rule while it serves hardly any request of one kind."""
+        for run in self.controls:
+            for words, count in rules.turned_away(run).items():
+                if count.total and count.total >= ASKED_MIN and (count.figure.value or 0) > _OVERLOADED * count.total:
+                    yield _placed(run, f"it had {count.named(words)}")
 
     def _doubts(self) -> Iterator[str]:
         """Yields the reason for each run whose checkers could not decide the rule."""

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from benchmarks.losing.operations import Event, operations, refusal_s
+from splitbrain.harness.basics import plugins
 from splitbrain.harness.compare.contenders import portable_targets
 from splitbrain.harness.compare.findings import has_stopped_majority
 from splitbrain.harness.documents.comparison import ComparisonDocument
@@ -87,32 +88,62 @@ def test_a_primary_that_the_first_cut_misses_is_cut_off_too(splitbrain: Splitbra
     assert set(column["primaries"]) <= set(column["cut_off"]) != set(column["runs"][0]["cut_off"])
 
 
-RECOMMENDED: dict = {}
 EXAMPLES = ("bank", "checkout", "catalog", "timeline", "chat", "dns")
 STORES = {
-    store: [name for name in EXAMPLES if offer_of(PluginSpec(name=store)).can_run(name)] for store in portable_targets()
+    store: workloads
+    for store in portable_targets()
+    if (workloads := [name for name in EXAMPLES if offer_of(PluginSpec(name=store)).can_run(name)])
 }
 
+UNSUITABLE = {
+    "async-replica": {"bank", "checkout", "timeline", "chat"},  # a failover loses writes
+    "crdt": {"bank", "checkout"},  # both sides spend what they share
+    "multi-leader": {"bank", "checkout", "timeline", "chat"},  # the last writer wins
+    "sharded": {"bank"},  # an audit must lock every shard, and hardly ever gets them across two cities
+    "sloppy-quorum": {"catalog", "dns"},  # a read can ask other nodes than the last one did
+}
+"""The examples for which each design must not be recommended."""
 
-def advice_of(splitbrain: Splitbrain, store: str, workloads: list[str], *options: str) -> dict[str, tuple[object, ...]]:
+WITHOUT_FAILOVER = {"cache", "sync-replicas"}
+
+
+def advice_of(splitbrain: Splitbrain, store: str, workloads: list[str], seed: int) -> dict[str, str]:
     """Returns all that decides whether a store is chosen among others."""
-    compared = splitbrain.json("compare", store, "--workload", ",".join(workloads), *options)
-    return {
-        example["workload"]: (example["chosen"], column["stance"], any(map(has_stopped_majority, column["runs"])))
-        for example in compared["examples"]
-        for column in example["targets"].values()
-    }
+
+    def standing(example: Any) -> str:
+        column = example["targets"][store]
+        if not example["chosen"]:
+            return "unsuitable"
+        return "stops" if any(map(has_stopped_majority, column["runs"])) else column["stance"]
+
+    compared = splitbrain.json("compare", store, "--workload", ",".join(workloads), "--seed", str(seed))
+    return {example["workload"]: standing(example) for example in compared["examples"]}
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("store", [store for store, workloads in STORES.items() if workloads])
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("store", STORES)
 @pytest.mark.parametrize("seed", range(1, 11))
 def test_the_advice_is_the_same_with_every_seed_and_any_number_of_workloads(
     splitbrain: Splitbrain, store: str, seed: int
 ) -> None:
-    """Each seed runs one example alone, and the first also runs all of them."""
-    together = advice_of(splitbrain, store, STORES[store], "--seed", str(seed))
-    assert [name for name, (chosen, *_) in together.items() if chosen] == RECOMMENDED[store]
-    assert {stopped for *_, stopped in together.values()} == {store == "sync-replicas"}
-    for workload in STORES[store] if seed == 1 else [STORES[store][seed % len(STORES[store])]]:
-        assert advice_of(splitbrain, store, [workload], "--seed", str(seed)) == {workload: together[workload]}
+    """Each seed also runs one of the examples alone, so that the ten seeds cover them all."""
+    suitable = "stops" if store in WITHOUT_FAILOVER else "AP" if store in ("crdt", "multi-leader") else "CP"
+    expected = {name: "unsuitable" if name in UNSUITABLE.get(store, ()) else suitable for name in STORES[store]}
+    assert advice_of(splitbrain, store, STORES[store], seed) == expected
+    alone = STORES[store][seed % len(STORES[store])]
+    assert advice_of(splitbrain, store, [alone], seed) == {alone: expected[alone]}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("store", "workload"),
+    [(store, name) for store, names in STORES.items() for name in names if name not in UNSUITABLE.get(store, ())],
+)
+def test_no_campaign_breaks_a_rule_for_which_a_store_is_recommended(
+    splitbrain: Splitbrain, store: str, workload: str
+) -> None:
+    expectations = [word for name in plugins.load("workloads", workload).invariants for word in ("--expect", name)]
+    options = ("--workload", workload, "--nemesis", "partition", "--seeds", "6", *expectations)
+    found = splitbrain.json("campaign", store, *options)
+    assert found["failures"] == [] and found["total"]["runs"] >= 6

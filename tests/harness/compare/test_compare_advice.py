@@ -120,6 +120,21 @@ def test_one_bad_run_keeps_a_store_from_being_recommended(defect: Run, stance: s
     assert (found["stance"], advice.example_of({"a": found})["chosen"]) == (stance, [])
 
 
+def test_a_store_that_hardly_serves_without_faults_is_not_recommended() -> None:
+    found = target(control=run() | {"refusals": {"audits": {"asked": 67, "refused": 60, "unanswered": 5}}})
+    assert found["consistent"] == {
+        "status": "untested",
+        "why": "it had 65 of 67 audits turned away, even without faults",
+    }
+
+
+def test_a_rule_that_held_while_a_lone_node_answered_gets_another_test() -> None:
+    refusing = [run(cut) for cut in NODES]
+    reading = {"sides": refusing[0]["sides"] | {"minority": {"read": {"asked": 20, "served": 20, "share": 1}}}}
+    assert not Runs([run()], refusing, nodes=NODES).lacks_own_test
+    assert Runs([run()], [*refusing, run("n1") | reading], nodes=NODES).lacks_own_test
+
+
 def test_an_available_store_must_converge() -> None:
     assert target(is_stale=True)["stance"] == "AP"
     assert target(is_stale=True, control=run() | {"converged": False})["stance"] == "neither"
