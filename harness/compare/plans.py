@@ -144,6 +144,8 @@ def entrants(written: Sequence[Plan], stated: Collection[str], *, has_own_faults
     plans = _with_contention(written, plans, stated, is_calm=not is_cut and not written[0].families)
     if "concurrency" not in stated:
         plans = _with_spare_clients(plans)
+    if is_cut:  # each client owns a name, so the fewest names are known only now
+        plans = [_with_options(plan, {"names": plan.concurrency}, kept=plan.workload.options) for plan in plans]
     found = []
     for given, plan, why in zip(written, plans, obstacles, strict=True):
         contender = _resolved(plan)
@@ -303,7 +305,12 @@ def _under_load(plan: Plan, pace: _Pace, timeout_s: float, *, kept: Collection[s
     """Gives a plan the time of one cut, and a load on few keys. The workload's options in `kept` stay as they are."""
     options = {"rate": pace.rate, **dict.fromkeys(_KEY_OPTIONS, _CONTENDED_KEYS)}
     plan = plan.model_copy(update={"time": pace.time_s(), "timeout": timeout_s})
-    for option, value in {**options, **_even_mix(_resolved(plan).workload)}.items():
+    return _with_options(plan, {**options, **_even_mix(_resolved(plan).workload)}, kept)
+
+
+def _with_options(plan: Plan, options: Mapping[str, Any], kept: Collection[str]) -> Plan:
+    """Sets those options of the workload that it and the target accept."""
+    for option, value in options.items():
         workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {option: value})
         plan = plan if option in kept else _if_valid(plan.model_copy(update={"workload": workload}), plan)
     return plan

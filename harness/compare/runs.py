@@ -146,7 +146,7 @@ def json_columns(outcome: Outcome) -> RunFigures:
         "converged": (converged := measure.converged()),
         "may_have_diverged": converged is None and final_reads_differ(outcome.history),
         **bounded_fields(measure, timed, impact, is_outage=bool(outage)),
-        "refused_clients": impact.refused_clients_json(),
+        "refused_clients": impact.refused_clients,
         "loss_duration_s": impact.loss_duration_s,
         "refusals": count_refusals(workload, outcome.history),
     }

@@ -67,9 +67,6 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
         """Returns None for invalid input."""
         return None if raw is None else reading.instance(cls, raw)
 
-    def refused_clients_json(self) -> list[RefusedClientsDocument] | None:
-        return self.refused_clients
-
     @property
     def is_outage_exact(self) -> bool:
         """False if the outage had not ended, or if writes that ended it may be among further losses."""

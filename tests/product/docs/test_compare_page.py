@@ -44,10 +44,7 @@ def test_ten_lines_of_pandas_recompute_the_demo(
     frames: list[object] = []
     runpy.run_path("recompute.py", {"print": frames.append})
     recomputed = {
-        (*(key[:3]), count, row[-1])
-        for frame in frames
-        for key, *row in frame.itertuples()
-        for count in row[:-1]
+        (*(key[:3]), count, row[-1]) for frame in frames for key, *row in frame.itertuples() for count in row[:-1]
     }
     [table] = next(part for part in view.outline(document).at(Detail.BRIEF).blocks if isinstance(part, Section)).blocks
     example = store = ""
@@ -67,5 +64,7 @@ def test_what_is_unknown_stays_missing_in_the_frame(tmp_path: Path) -> None:
     assert (frame.outcome == "info").any() and frame.latency_ms.isna().equals((frame.outcome == "info").astype(bool))
     assert set(frame.node[frame.side == "minority"]) == set(column["cut_off"])
     assert frame.stale.count() == column["stale_reads"]["reads"]
-    assert (frame.in_load & ~frame.served).sum() == sum(of["refused"] + of["unanswered"] for of in column["refusals"].values())
+    assert (frame.in_load & ~frame.served).sum() == sum(
+        of["refused"] + of["unanswered"] for of in column["refusals"].values()
+    )
     assert splitbrain.operations(tmp_path / column["control_runs"][0]["run"]).side.isna().all()

@@ -97,7 +97,10 @@ def test_a_campaign_covers_each_level_and_resumes(splitbrain, tmp_path: Path) ->
     assert "G2-item" in (tmp_path / "runs" / skew["run"] / "report.html").read_text()
     assert f'href="../../{skew["run"]}/report.html#isolation"' in (tmp_path / second["page"]).read_text()
     written = (tmp_path / answer(splitbrain("findings", "--json"))["isolation"]).read_text()
-    assert "| repeatable read | snapshot isolation | not tested | G2-item | 0 without faults |" in written
+    [row, *_] = (line for line in written.splitlines() if line.startswith("| repeatable read |"))
+    figures = [cell.partition(" · ")[0].strip() for cell in row.split("|")[2:-1]]  # the proofs follow each figure
+    assert figures == ["snapshot isolation", "not tested", "0 without faults", "G2-item"]
+    assert f"(../../{skew['run']}/report.html#isolation)" in row
 
 
 @pytest.mark.system
