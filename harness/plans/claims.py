@@ -178,7 +178,7 @@ def objection(expect: Expectation, workload: Workload, target: Target, nodes: Se
 
 def _may_write(workload: Workload) -> bool:
     """The effects of a plugin's operations show only in a run, whose outage is inconclusive if none is a write."""
-    if is_bundled(type(workload)):
+    if is_bundled(workload.__class__):
         return "availability" in workload.expectations
     return traits_of(workload).has_clients
 
@@ -197,7 +197,7 @@ def _objection_to_operations(expect: Expectation, workload: Workload) -> str:
     is_reinterpreted = traits_of(workload).has_clients and not expect.options.keys().isdisjoint(_REINTERPRETING)
     if is_listed and not is_reinterpreted:
         return ""
-    if is_bundled(type(workload)) and not is_reinterpreted and workload.name not in UNLISTED.get(expect.name, ()):
+    if is_bundled(workload.__class__) and not is_reinterpreted and workload.name not in UNLISTED.get(expect.name, ()):
         return "the checker cannot judge its operations"
     return sample_rejection(expect, workload)
 
@@ -282,7 +282,7 @@ OPERATIONS: Mapping[str, Sequence[str]] = {
 
 def unknown_operation(expect: Expectation, workload: Workload) -> str:
     """Returns a reason if an option names an operation that the workload never sends, or else ""."""
-    if not (is_bundled(type(workload)) and (known := OPERATIONS.get(workload.name))):
+    if not (is_bundled(workload.__class__) and (known := OPERATIONS.get(workload.name))):
         return ""
     for option in options_of(checker_factory(expect.name)):
         named = expect.options.get(option.name)

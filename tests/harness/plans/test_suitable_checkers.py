@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Claim, Expectation
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.plans.claims import OPERATIONS, UNLISTED, objection
 from splitbrain.harness.plans.experiment import resolve
@@ -108,6 +110,11 @@ def test_the_table_names_only_installed_plugins() -> None:
 )
 def test_options_loads_and_third_parties(expect: Any, workload: Any, suits: bool) -> None:
     assert (objection_to(expect, workload) == "") is suits
+
+
+def test_a_workload_without_a_base_class_is_not_taken_for_a_bundled_one() -> None:
+    workload = plugins.adapted(SimpleNamespace(name="set", generator=Set().generator), Workload)
+    assert objection_to("set-final", workload) == ""
 
 
 @pytest.mark.parametrize("name", plugins.names("targets"))
