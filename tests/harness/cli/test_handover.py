@@ -11,12 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.documents.commands import SnapshotDocument, TraceDocument
 from splitbrain.harness.documents.run_files import CoreLine, SimulationDocument
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.plans import stored
 from splitbrain.harness.plans.experiment import resolve
-from splitbrain.harness.replay import differences, export
+from splitbrain.harness.replay import differences, export, snapshots
 from tests.harness.cli.conftest import Splitbrain
 from tests.harness.documents.declared import assert_declared
 from tests.support import images
@@ -165,8 +164,8 @@ def test_two_executions_make_the_same_calls_until_a_library_changes(recorded: Re
     assert splitbrain.json("replay", str(recorded.run), "--trace")["identical"]
     recorded.compile_library(5)
     compared = splitbrain.json("replay", str(recorded.run), "--trace")
-    assert_declared(TraceDocument, compared)
-    assert compared["exit_code"] == 4 and " write(" in compared["differing"][0]["text"]
+    assert compared.pop("exit_code") == 4 and " write(" in compared["differing"][0]["text"]
+    assert_declared(differences.TraceComparison, compared)
 
 
 @needs_supervisor
@@ -177,7 +176,8 @@ def test_gdb_shows_the_stacks_of_all_threads(recorded: Recorded, splitbrain: Spl
     (splitbrain.folder / "test.yaml").write_text(f"target: {target}\ncluster: {cluster}\nworkload: unique-ids\n{SHORT}")
     run = splitbrain.json("run", "--plan", "test.yaml")["run"]
     moment = splitbrain.json("replay", run, "--until", "200ms", "--core", "n1")
-    assert_declared(SnapshotDocument, moment)
+    assert moment.pop("exit_code") == 0
+    assert_declared(snapshots.Moment, moment)
     [core] = moment["cores"]
     assert_declared(CoreLine, json.loads((splitbrain.folder / moment["folder"] / "cores/cores.jsonl").read_bytes()))
     commands = ["-batch", "-nx", "-ex", "thread apply all backtrace", "-ex", "print generated", "-ex", "info shared"]

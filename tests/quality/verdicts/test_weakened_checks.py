@@ -76,13 +76,13 @@ def test_unread_standbys_are_named_for_any_claim_if_the_target_promises_that_the
     monkeypatch: pytest.MonkeyPatch, promised: str, is_said: bool
 ) -> None:
     experiment = planned("redis", workload="set", expect=["no-crash"], compares_copies=False)
-    monkeypatch.setattr(type(experiment.target), "claims", [Claim.of("own", promised, workload="set", nemeses=())])
+    monkeypatch.setattr(experiment.target, "claims", [Claim.of("own", promised, workload="set", nemeses=())])
     assert ("did not compare the servers' own copies" in assumed(experiment, Script().op(1))) is is_said
 
 
 def test_the_probe_of_an_earlier_release_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     experiment = planned("redis", workload="set", expect=["set-final"])
-    monkeypatch.setattr(type(experiment.target), "claim_reasons", [OUTDATED_PROBE], raising=False)
+    monkeypatch.setattr(experiment.target, "claim_reasons", [OUTDATED_PROBE])
     assert assumed(experiment, Script().op(1)).startswith("an earlier release probed the servers")
 
 
