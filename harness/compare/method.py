@@ -89,17 +89,25 @@ def _planned_runs(
 
 
 def _extra_runs(entrant: Entrant, runs: Runs) -> Steps[Runs]:
-    """Tests what the plan has left open, and looks for the lost writes that the rule itself would survive."""
-    for workload in filter(None, [entrant.written.workload, plans.loss_workload(entrant.written)]):
-        is_needed = runs.lacks_own_test if workload == entrant.written.workload else not runs.consistent.is_refuted
-        if not is_needed or entrant.obstacle or not runs.recorded or runs.stance == "outage":
-            continue
-        try:
-            trial = plans.extra_trial(entrant, workload, is_led=runs.is_led)
-            run = _figures(trial, (yield _job(trial, runs.controls[0]["seed"])))
-        except UsageError as problem:
-            return replace(runs, omitted=f"an extra run is impossible: {problem}")
-        runs = replace(runs, extra=[*runs.extra, run])
+    """Tests what the plan has left open, and tries to refute a rule that has held so far."""
+
+    def trials() -> Iterator[Trial]:
+        """Each is chosen from the `runs` so far."""
+        if runs.lacks_own_test:
+            yield plans.extra_trial(entrant, entrant.written.workload, is_led=runs.is_led)
+        if runs.stance == "CP" and not runs.shown["rule"]["is_invariant"]:
+            yield plans.brief_trial(entrant)
+        if not runs.consistent.is_refuted and (workload := plans.loss_workload(entrant.written)):
+            yield plans.extra_trial(entrant, workload, is_led=runs.is_led)
+
+    if entrant.obstacle or not runs.recorded or runs.stance == "outage":
+        return runs
+    try:
+        for trial in trials():
+            run = yield _job(trial, runs.controls[0]["seed"])
+            runs = replace(runs, extra=[*runs.extra, _figures(trial, run)])
+    except UsageError as problem:
+        return replace(runs, omitted=f"an extra run is impossible: {problem}")
     return runs
 
 

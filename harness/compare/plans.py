@@ -7,7 +7,7 @@ cut. In the simulator, they therefore have the same primary when the cut begins,
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from itertools import zip_longest
+from itertools import cycle, islice, zip_longest
 from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
@@ -57,6 +57,12 @@ _NODE_REQUESTS_PER_CUT = 30
 
 _SESSIONS_PER_NODE = 2
 """With so few clients, each reads a key often enough to see it go back in time. Stand-ins replace those that hang."""
+
+_BRIEF_CUT_S, _BRIEF_CUTS = 0.4, 6
+"""Many beginnings of a cut show more stale copies than long cuts do."""
+
+_BRIEF_NODE_RATE, _BRIEF_READS_PER_WRITE = 30, 4
+"""A node then reads each key about five times during a brief cut, and has a copy, which every write invalidates."""
 
 _CONTENDED_KEYS = 2
 """The fewest keys on which a store can reorder the writes of different keys, as causal consistency forbids."""
@@ -178,13 +184,11 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
     says, few clients contend for few keys, and the cuts are long enough. Raises `UsageError`.
     """
     is_own = workload == entrant.written.workload
-    plan = _without_faults(entrant.written).model_copy(update={"workload": workload, "extend": 0.0, "value_size": 0})
+    plan = _plain(entrant.written).model_copy(update={"workload": workload})
     if not is_own:
         plan = plan.model_copy(update={"expect": [], "skip": []})
     contender = _resolved(plan)
     pace = _Pace.of([contender])
-    if capacity.of_nodes(contender.system):
-        plan = plan.model_copy(update={"capacity": {}})  # the rate is chosen to test consistency, and may exceed it
     plan = _in_two_cities(_under_load(plan, pace, usual_recovery_s(contender), kept=()))
     few = {"arrivals": "sustained", "concurrency": _SESSIONS_PER_NODE * len(contender.system.serving)}
     plan = _if_valid(plan.model_copy(update=few), plan)
@@ -193,6 +197,25 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
     held = 0 if has_known_timers(contender) else 1 if is_led else len(sides)
     name = "each side cut off in turn" if sides else "primary cut off"
     return Trial(_cutting(plan, pace, victims, held=held, like=entrant.written), name, cuts_each_node=bool(sides))
+
+
+def brief_trial(entrant: Entrant) -> Trial:
+    """Returns one run of many reads across brief cuts. A copy that expires quickly is stale only as a cut begins."""
+    contender = _resolved(_plain(entrant.written))
+    cut_s = max(_BRIEF_CUT_S, 2 * contender.layout.longest_round_trip_s)  # a write must finish during the cut
+    calm_s = _Pace.of([contender]).before_s
+    pace = _Pace(calm_s, cut_s, cut_s, _BRIEF_NODE_RATE * len(contender.system.serving))
+    plan = _under_load(contender.plan, pace, usual_recovery_s(contender), kept=())
+    plan = _with_options(plan, _mix(contender.workload, _BRIEF_READS_PER_WRITE), kept=())
+    [plan] = _with_spare_clients([plan])
+    victims = list(islice(cycle(_sides(contender)), _BRIEF_CUTS))
+    return Trial(_cutting(plan, pace, victims, like=entrant.written), "brief cuts", _SHORT)
+
+
+def _plain(plan: Plan) -> Plan:
+    """Leaves out the plan's faults, and its capacity: the rate of an extra run is chosen to test the rule."""
+    plain = _without_faults(plan).model_copy(update={"extend": 0.0, "value_size": 0})
+    return plain.model_copy(update={"capacity": {}}) if capacity.of_nodes(_resolved(plain).system) else plain
 
 
 def loss_workload(plan: Plan) -> PluginSpec | None:
@@ -319,12 +342,19 @@ def _with_options(plan: Plan, options: Mapping[str, Any], kept: Collection[str])
 def _even_mix(workload: Workload) -> Mapping[str, Any]:
     """Returns the option for as many reads as writes, if the workload has no reads or mostly reads."""
     mix = workload.mix or {}
-    reads = [f for f in mix if effect_in_mix(workload, f) is READ]
-    writes = {f: weight for f, weight in mix.items() if f not in reads[:1]}
-    if not reads or not writes or 0 < sum(mix[f] for f in reads) <= sum(mix.values()) / 2:
+    reads = sum(weight for f, weight in mix.items() if effect_in_mix(workload, f) is READ)
+    return {} if 0 < reads <= sum(mix.values()) / 2 else _mix(workload, 1)
+
+
+def _mix(workload: Workload, reads_per_write: int) -> Mapping[str, Any]:
+    """Returns the option for another share of reads, if the workload has both reads and writes."""
+    mix = workload.mix or {}
+    read = next((f for f in mix if effect_in_mix(workload, f) is READ), None)
+    writes = {f: weight for f, weight in mix.items() if f != read}
+    if read is None or not writes:
         return {}
     writes = {f: weight for f, weight in writes.items() if weight} or {next(iter(writes)): 1}
-    return {"mix": {reads[0]: sum(writes.values()), **writes}}
+    return {"mix": {read: reads_per_write * sum(writes.values()), **writes}}
 
 
 def _key_count(workload: object, option: str) -> int:
