@@ -140,10 +140,11 @@ def test_the_advice_is_the_same_with_every_seed_and_any_number_of_workloads(
     ("store", "workload"),
     [(store, name) for store, names in STORES.items() for name in names if name not in UNSUITABLE.get(store, ())],
 )
-def test_no_campaign_breaks_a_rule_for_which_a_store_is_recommended(
+def test_no_search_breaks_a_rule_for_which_a_store_is_recommended(
     splitbrain: Splitbrain, store: str, workload: str
 ) -> None:
-    expectations = [word for name in plugins.load("workloads", workload).invariants for word in ("--expect", name)]
-    options = ("--workload", workload, "--nemesis", "partition", "--seeds", "6", *expectations)
-    found = splitbrain.json("campaign", store, *options)
-    assert found["failures"] == [] and found["total"]["runs"] >= 6
+    """A gate makes the search of a campaign, for claims that the store need not make itself."""
+    defaults = {"target": store, "workload": workload, "nemeses": ["partition"], "seeds": 6}
+    claims = [{"expect": name} for name in plugins.load("workloads", workload).invariants]
+    (splitbrain.folder / "claims.yaml").write_text(json.dumps({"defaults": defaults, "claims": claims}))
+    assert splitbrain.json("gate", "claims.yaml")["verdict"] == "pass"
