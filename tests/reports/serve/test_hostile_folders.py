@@ -165,7 +165,7 @@ def test_a_draft_that_is_a_link_is_not_written_through(server: Server, root: Pat
 
 def test_a_gate_of_hostile_values(server: Server) -> None:
     page = harmless(server.get("/gates/evil"))
-    assert len(page.one("tbody").all("tr")) == 2
+    assert len(page.one("section", id="claims").one("tbody").all("tr")) == 2
     assert "damaged.json: cases[0] is " in harmless(server.get("/gates/damaged")).text
 
 

@@ -170,7 +170,8 @@ def test_gates(server: Server) -> None:
     assert "claims" in text and "torn" in text and "unreadable" in text
     page = server.get("/gates/claims").page
     assert "two were told ok" in page.text
-    assert page.one("td", class_="case-proofs").one("a").attributes["href"] == f"/files/raft/{RAFT}/report.html"
+    proofs = page.one("td", **{"data-label": "Proof"})
+    assert proofs.one("a").attributes["href"] == f"/files/raft/{RAFT}/report.html"
     assert "torn.json:1: invalid JSON" in server.get("/gates/torn").page.text
     assert server.get("/gates/none").status == 404
 

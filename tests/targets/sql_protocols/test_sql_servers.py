@@ -138,7 +138,7 @@ def behind_a_proxy(folder: Path, protocol: str) -> Outcome:
         },
     }
     (folder / "start.sh").write_text("exec " + shlex.join(daemon.argv))
-    client = {protocol: {"user": target.user}}
+    client = {protocol: {"user": target.login["user"]}}
     (folder / "db.yaml").write_text(
         json.dumps({"unprivileged": True, "roles": roles, "clients": ["proxy"], "client": client})
     )
