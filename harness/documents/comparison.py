@@ -242,9 +242,6 @@ class RunFigures(Harm, total=False):
     """What a reader must know about the latencies."""
 
 
-SeedFigures = RunFigures
-
-
 class HighestLoads(TypedDict):
     """The highest loads that were `served` and `recovered` from, and the lowest that a `trigger` has `tipped`."""
 

@@ -14,14 +14,14 @@ from splitbrain.harness.documents.comparison import (
     Damage,
     FindingDocument,
     Harm,
-    SeedFigures,
+    RunFigures,
     TargetFigures,
 )
 from splitbrain.harness.documents.run import Finding, RunDocument
 
 _NOT_RECORDED = "an earlier release recorded these results"
 
-_OF_ANY_RUN: SeedFigures = {
+_OF_ANY_RUN: RunFigures = {
     "lost_writes": None,
     "staleness_ms": None,
     "figures": {},
@@ -39,7 +39,7 @@ _OF_ANY_RUN: SeedFigures = {
     "lower_bounds": {},
 }
 
-_OF_A_SEED: SeedFigures = {"stale_reads": None, "is_outage": False, "latency_ms_by_f": {}, "served": {}, "regions": {}}
+_OF_A_SEED: RunFigures = {"stale_reads": None, "is_outage": False, "latency_ms_by_f": {}, "served": {}, "regions": {}}
 
 _OF_A_TARGET: TargetFigures = {
     "stance": "not tested",
@@ -103,7 +103,7 @@ def _column(column: TargetFigures) -> None:
     _add_absent(column, {"consistent": untested, "consistent_in_plan": untested, "available": untested})
 
 
-def _add_absent(figures: Harm, absent: SeedFigures | TargetFigures) -> None:
+def _add_absent(figures: Harm, absent: RunFigures | TargetFigures) -> None:
     fields = cast("dict[str, Json]", figures)
     for name, value in absent.items():
         if name in fields:
