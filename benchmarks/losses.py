@@ -110,17 +110,16 @@ def check_row(row: Mapping[str, Any], runs: Path) -> bool:
 
 
 def check_comparison(folder: Path, jobs: int) -> bool:
-    """Checks the bundled stores. Their refusals are the worst of all seeds, and an extra run shows their losses."""
-    options = ["--plan", REGIONS, "--seed", 7, "--seeds", 3, "--jobs", jobs]
+    """Checks each run with faults of two bundled stores. The workload is `set`, whose losses can be counted again."""
+    options = ["--plan", REGIONS, "--workload", "set", "--seed", 7, "--seeds", 3, "--no-extra-runs", "--jobs", jobs]
     answer = Subject(REGIONS, {}, folder).answer("compare", "raft", "multi-leader", *options)
     agrees = True
     for store, column in answer["targets"].items():
-        of_seeds = [refusals_s(history_of(Path(run))) for run in answer["runs"][store]]
-        worst = max(of_seeds, key=lambda seconds: max(seconds.values()))
-        agrees &= check_refusals(f"  {store:16}", column["refused_clients"], worst)
-        [extra] = [run for run in column["extra_runs"] if run["workload"] == "set"]
-        figures = column["lost_writes"], column["acknowledged_writes"], column["loss_duration_s"]
-        agrees &= check_losses(f"  {store:16}", *figures, recount_bundled(Path(extra["run"])))
+        for run in column["runs"]:
+            heading, path = f"  {store:16}", Path(run["run"])
+            agrees &= check_refusals(heading, run["refused_clients"], refusals_s(history_of(path)))
+            figures = run["lost_writes"], run["acknowledged_writes"], run["loss_duration_s"]
+            agrees &= check_losses(heading, *figures, recount_bundled(path))
     return agrees
 
 
