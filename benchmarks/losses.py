@@ -38,8 +38,6 @@ SITUATIONS = {"partition": "primary-cut-off", "kill": "primary-killed", "pause":
 
 BUNDLED = "bundled"
 
-REGIONS = Path(__file__).parents[1] / "examples" / "compare" / "regions.yaml"
-
 
 def parser() -> Parser:
     parser = Parser(__doc__, deployments=["redis-cluster"], part="table", nemesis="partition")
@@ -110,9 +108,9 @@ def check_row(row: Mapping[str, Any], runs: Path) -> bool:
 
 
 def check_comparison(folder: Path, jobs: int) -> bool:
-    """Checks each run with faults of two bundled stores. The workload is `set`, whose losses can be counted again."""
-    options = ["--plan", REGIONS, "--workload", "set", "--seed", 7, "--seeds", 3, "--no-extra-runs", "--jobs", jobs]
-    answer = Subject(REGIONS, {}, folder).answer("compare", "raft", "multi-leader", *options)
+    """Checks each cut of two bundled stores. The workload is `set`, whose losses can be counted again."""
+    options = ["--workload", "set", "--nodes", 3, "--rate", 40, "--seed", 7, "--no-extra-runs", "--jobs", jobs]
+    answer = Subject(Path(), {}, folder).answer("compare", "raft", "multi-leader", *options)
     agrees = True
     for store, column in answer["targets"].items():
         for run in column["runs"]:
