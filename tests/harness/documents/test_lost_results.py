@@ -43,7 +43,7 @@ def test_a_campaign_whose_failure_is_damaged_in_the_record_ends_with_an_error(tm
         recorder.path.write_bytes(recorder.path.read_bytes().replace(b'"verdict":"fail"', b'"verdict":"f#il"'))
 
     words = "raft --workload set --nemesis packet --time 2s --seeds 1 --jobs 1 --blind"
-    monkeypatch.setattr(recording, "summary", lambda seed, *_: ran(seed, verdict=Verdict.FAIL))
+    monkeypatch.setattr(recording, "summary", lambda plan, *_: ran(plan.seed, verdict=Verdict.FAIL))
     monkeypatch.setattr(Recorder, "append", append_and_damage)
     done = invoke(declarations.campaign, words, tmp_path)
     assert isinstance(done.exception, RecordingError)
