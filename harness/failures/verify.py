@@ -324,15 +324,16 @@ class Verification:
             self.obstacle = f"the faults of the failure do not fit the new build: {why}"
             return
         self.stage = "new build"
+        claimed = self._claimed_faults(reduced)
         if old:
-            self.progress = _earlier_runs(self.folder, self.failure, self.build, old, pool)
+            self.progress = _earlier_runs(self.folder, self.failure, self.build, old, claimed, pool)
         self.test = test = FixTest(
             progress=self.progress,
             old=old,
             reduced=reduced,
             recorded=recorded,
             expect=Expectation.parse(self.failure.expect),
-            claimed=self._claimed_faults(reduced),
+            claimed=claimed,
             first=old.next_variation if old else 0,
             confidence=self.confidence,
         )
@@ -600,9 +601,14 @@ def consequences(verification: Verification) -> Iterator[str]:
 # has changed, and an exact replay of one run makes the same system calls. That replay notices a file that was added.
 
 
-def _earlier_runs(folder: RunFolder, failure: KnownFailure, build: Plan, rate: FailureRate, pool: Attempts) -> FixRuns:
-    """Returns the stored runs of the same build with the same plan, or else no runs."""
-    settings = _digest(build, rate)
+def _earlier_runs(
+    folder: RunFolder, failure: KnownFailure, build: Plan, rate: FailureRate, claimed: Sequence[str], pool: Attempts
+) -> FixRuns:
+    """Returns the stored runs of the same build with the same plans, or else no runs.
+
+    The `claimed` faults select the harder plans, of which only a count is stored.
+    """
+    settings = _digest(build, rate, claimed)
     stored = record.read(folder, failure).fix
     if stored and stored.sample and stored.build == settings and not builds.changed_files(stored.files):
         plan = rate.model_copy(update={"plan": stored.sample.plan}).plan_of(build)
@@ -620,8 +626,8 @@ def _store_runs(folder: RunFolder, failure: KnownFailure, runs: FixRuns, latest:
         record.update(folder, failure, fix=runs)
 
 
-def _digest(build: Plan, rate: FailureRate) -> str:
+def _digest(build: Plan, rate: FailureRate, claimed: Sequence[str]) -> str:
     """Covers the references to the variables of the target, and the keys of their values, but no secret itself."""
     options = {name: value for name, value in build.target.options.items() if name != GIVEN_OPTIONS}
-    settings = build.target.name, options, secrets_of(build).remember(), build.packages, rate.plan, REVISION
+    settings = build.target.name, options, secrets_of(build).remember(), build.packages, rate.plan, claimed, REVISION
     return hashlib.sha256(repr(settings).encode()).hexdigest()

@@ -320,7 +320,7 @@ class Recheck:
             self.failure.samples.append(proof.shown is Shown.RECURRED)
         elif run.purpose is Purpose.VARIATION:
             self._runs_left -= 1
-            self._note_variation(proof)
+            self._note_variation(trial, proof)
             self._note_violation(trial, proof, "a variation of its plan shows it", is_accepted=is_accepted)
         elif self._is_replay(run):
             self._note_violation(trial, proof, "its plan still shows it", is_accepted=is_accepted)
@@ -366,14 +366,18 @@ class Recheck:
         if faults and not nemesis.planned_faults(faults):  # the tests inject them, so a variation is only a rerun
             self._runs_left = min(self._runs_left, case.wanted)
 
-    def _note_variation(self, proof: Evidence) -> None:
+    def _note_variation(self, trial: JudgedRun, proof: Evidence) -> None:
         assert self._test is not None, "it has made the variation"
         failure, test = self.failure, self._test
         self._latest = proof
+        is_refused = isinstance(trial.error, UsageError)  # no build could pass that plan
+        is_error = proof.result.verdict is Verdict.ERROR and not is_refused
         if proof.violation and test.step in (Step.VARIATIONS, Step.DONE):  # a partial fix may have made it rarer
             rate = min(RATE, 1 / (failure.passed + 1) / RARER)
             failure.needed = max(failure.needed, runs_for(CONFIDENCE, rate))
             failure.void_rate()
+        elif is_error or proof.result.is_outage:  # it is not counted, so that the next gate repeats it
+            test.veto = proof.result
         elif not proof.violation:  # another case reports the violation of another claim
             test.note(RunResult(Verdict.INCONCLUSIVE, is_outage=True) if proof.other_claim else proof.result)
             if is_futile(test.passes, test.tries):

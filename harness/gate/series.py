@@ -247,8 +247,12 @@ class RecheckSeries(Series):
         self._recheck = recheck
 
     def upcoming(self) -> PlannedRun | None:
-        under_way = sum(started.planned.purpose is self._recheck.purpose for started in self._uncounted)
-        return self._recheck.run(under_way) if self.wants > under_way else None
+        """If the plans have changed, the runs in progress will not count, and the next one waits for their end."""
+        recheck = self._recheck
+        under_way = [started.planned for started in self._uncounted if started.planned.purpose is recheck.purpose]
+        if self.wants <= len(under_way) or (under_way and under_way[0] != recheck.run(0)):
+            return None
+        return recheck.run(len(under_way))
 
     @property
     def wants(self) -> int:

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from itertools import cycle
 from pathlib import Path
 from typing import Any
@@ -185,6 +186,23 @@ def conclusion_of_half_a_fix(runs: Path, plan: Plan, failure: KnownFailure, stil
     verification = Verification(folder, failure, plan, 0.95, old=rate)
     verification.test_new_build(pool)
     return verification.conclusion
+
+
+def test_the_stored_runs_of_a_test_without_kills_do_not_stand_for_those_with_kills(tmp_path: Path) -> None:
+    class Simulated(HalfFixed):
+        budget = Budget()
+
+        def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+            return (replace(attempt, calls_hash="the same") for attempt in super().of(plans))
+
+    failure, folder = KnownFailure("raft-register-linearizable", "linearizable"), RunFolder.create(tmp_path, "raft", 1)
+    plans_stored.write_plan(folder, PLAN)
+    rate = record.FailureRate.of(failure, PLAN).model_copy(update={"tried": 12, "failed": 12})
+    pool = Simulated(lambda plan: any(one.name == "kill" and "lasts" not in one.options for one in plan.nemeses))
+    for second_faults, conclusion in (([], "fixed"), (["kill"], "still failing")):
+        verification = Verification(folder, failure, PLAN, 0.95, old=rate, second_faults=second_faults)
+        verification.test_new_build(pool)
+        assert verification.conclusion == conclusion
 
 
 def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path: Path) -> None:

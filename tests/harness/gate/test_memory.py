@@ -85,8 +85,11 @@ class Builder(Pool):
     def begin(self, tag, _function, job, *_):
         self._running.append((tag, job.plan, job.expects))
 
+    def _next_to_end(self):
+        return self._random.randrange(len(self._running))
+
     def done(self, timeout_s=None):
-        tag, plan, expects = self._running.pop(self._random.randrange(len(self._running)))
+        tag, plan, expects = self._running.pop(self._next_to_end())
         judged = (self._build.run(plan, expects),) * len(expects)
         has_faults = tag.tag.planned.purpose.name in ("REPLAY", "WRITTEN")
         seen = list(map(fault, plan.families)) if has_faults else None
@@ -473,18 +476,22 @@ def test_only_the_first_run_of_a_known_failure_is_saved(gate, build, monkeypatch
     assert (saved[0], saved[-1]) == ([True, True], [False, True])
 
 
-def with_rate_of_reduction():
+def with_rate_of_reduction(**timing):
     """Gives the remembered failure a reliable plan, of whose variations 8 of 8 have failed."""
-    script = [{"at": 1, "lasts": 1, "kill": {"targets": ["n1"]}}]
+    script = [{"at": 1, "lasts": 1, "kill": {"targets": ["n1"]}, **timing}]
     plan = Plan.build({"target": "raft", "script": script, "time": 3, "seed": 1})
     rate = FailureRate.of(KnownFailure("linearizable", "linearizable"), plan)
     [file] = remembered()
     file.write_text(json.dumps(json.loads(file.read_text()) | {"rate": rate.model_dump() | {"tried": 8, "failed": 8}}))
 
 
+def ending_as(judged, condition):
+    return lambda plan, _: judged if condition(plan) else Judged("linearizable", False, Verdict.PASS, "")
+
+
 def failing_if(condition):
     stale = Judged("linearizable", False, Verdict.FAIL, "stale", (Violation("stale-read", "stale", ()),))
-    return lambda plan, _: stale if condition(plan) else Judged("linearizable", False, Verdict.PASS, "")
+    return ending_as(stale, condition)
 
 
 @pytest.mark.system
@@ -531,6 +538,41 @@ def test_a_failure_that_only_a_longer_load_still_shows_is_not_gone(gate, build, 
     build.run = failing_if(lambda plan: 10 < plan.time < 20)
     answer = gate("--only", claim, "--jobs", 3)
     assert (answer["exit_code"], states(answer)) == (1, {claim: "recurred"})
+
+
+def has_frequent_crashes(plan):
+    return len(plan.script) > 20
+
+
+@pytest.mark.system
+def test_a_variation_that_hangs_is_repeated_by_the_next_gate(gate, build):
+    fail_once(gate, build)
+    with_rate_of_reduction()
+    hang = Judged("linearizable", False, Verdict.INCONCLUSIVE, "it hung", is_outage=True)
+    build.run = ending_as(hang, lambda plan: plan.load_seed == 1005)
+    for _ in range(2):
+        answer = gate("--only", "crashes")
+        assert (answer["exit_code"], states(answer)) == (3, {"crashes": "unseen"})
+
+
+@pytest.mark.system
+def test_an_error_does_not_spare_half_of_a_fix_the_frequent_crashes(gate, build):
+    fail_once(gate, build)
+    with_rate_of_reduction()
+    build.run = ending_as(Judged("linearizable", False, Verdict.ERROR, "the disk is full"), has_frequent_crashes)
+    assert gate("--only", "crashes")["exit_code"] == 4
+    build.run = failing_if(has_frequent_crashes)
+    assert states(gate("--only", "crashes")) == {"crashes": "recurred"}
+
+
+@pytest.mark.system
+def test_several_workers_confirm_a_fix_after_which_no_failover_comes(gate, build, monkeypatch):
+    fail_once(gate, build)
+    with_rate_of_reduction(until="failover")
+    monkeypatch.setattr(Builder, "_next_to_end", lambda _: 0)
+    undecided = Judged("linearizable", False, Verdict.INCONCLUSIVE, "no failover came")
+    build.run = ending_as(undecided, lambda plan: any(entry.until for entry in plan.script))
+    assert states(gate("--only", "crashes", "--jobs", 3, "--cpu-budget", "100s")) == {"crashes": "gone"}
 
 
 def git(*words):
