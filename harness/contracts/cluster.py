@@ -590,7 +590,7 @@ _CAPABILITY_CLASSES = {"network": Network, "processes": Processes, "clocks": Clo
 
 
 class _Independent(Cluster):
-    """Supplies the defaults to a cluster class that does not derive from `Cluster`, and to its capabilities."""
+    """Supplies the defaults to a third party's cluster, and to its capabilities, whose base classes are not public."""
 
     def __getattribute__(self, name: str) -> Any:
         value = super().__getattribute__(name)
@@ -600,11 +600,9 @@ class _Independent(Cluster):
 def load_cluster(name: str) -> type[Cluster]:
     """Returns the class of the named cluster. Raises `UnknownName`."""
     loaded: type = plugins.load("clusters", name)
-    return (
-        loaded
-        if issubclass(loaded, Cluster)
-        else type(loaded.__name__, (loaded, _Independent), {"__doc__": loaded.__doc__})
-    )
+    if plugins.is_bundled(loaded):
+        return loaded
+    return type(loaded.__name__, (loaded, _Independent), {"__doc__": loaded.__doc__})
 
 
 def whole(cluster: Cluster) -> Cluster:
