@@ -11,9 +11,11 @@ raises `NotImplementedError` is never called, because a run is refused if it nee
 
 from __future__ import annotations
 
+import inspect
 import socket
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, TypeVar
@@ -594,6 +596,10 @@ class _Independent(Cluster):
 
     def __getattribute__(self, name: str) -> Any:
         value = super().__getattribute__(name)
+        forward = getattr(type(self), "__getattr__", None)
+        if forward and name in vars(Cluster) and inspect.getattr_static(self, name) is vars(Cluster)[name]:
+            with suppress(AttributeError):  # a default must not hide what the cluster forwards
+                value = forward(self, name)
         return plugins.adapted(value, _CAPABILITY_CLASSES[name]) if name in _CAPABILITY_CLASSES and value else value
 
 

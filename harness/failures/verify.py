@@ -103,6 +103,7 @@ class FixTest:
         as_claimed: Gives a harder plan the settings that the claim states.
         vary: Returns a variation of a plan. Only `variation` itself may move the faults.
         tries: The runs of this command, of which `passes` have passed.
+        has_passed_variation: Whether one of those passes is a variation of the reduced plan.
         veto: The run that has failed, hung or ended in an error. No number of passes can make up for it.
     """
 
@@ -119,6 +120,7 @@ class FixTest:
     vary: Callable[[Plan, int], Plan] = variation
     tries: int = 0
     passes: int = 0
+    has_passed_variation: bool = False
     veto: RunResult | None = None
     _undecided_as_recorded: int = 0
 
@@ -223,6 +225,7 @@ class FixTest:
             case _:
                 progress.tried += 1
                 progress.passed += has_passed
+                self.has_passed_variation |= has_passed
                 progress.with_known_gap += has_known_gap
         return self.step is step and self.has_hope
 

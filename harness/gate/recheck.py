@@ -275,8 +275,8 @@ class Recheck:
         is_over = self.state is not State.UNSEEN or self._is_test_removed or self._has_other_symptom
         if is_over or not (self._test and self._test.has_hope):
             return 0
-        # The passes of earlier gates may be those of another build, so each gate needs one of its own.
-        return min(max(self._test.wants, 0 if self._test.passes else 1), self._runs_left)
+        # The passes of earlier gates may be those of another build, so a variation must pass in this one.
+        return min(max(self._test.wants, 0 if self._test.has_passed_variation else 1), self._runs_left)
 
     @property
     def wanted_samples(self) -> int:
@@ -424,7 +424,7 @@ class Recheck:
 
     @property
     def _has_enough_passes(self) -> bool:
-        return self._test is not None and self._test.passes > 0 and self._test.step is Step.DONE
+        return self._test is not None and self._test.has_passed_variation and self._test.step is Step.DONE
 
     def _why_gone(self) -> str:
         passed = self.failure.passed

@@ -540,6 +540,15 @@ def test_a_failure_that_only_a_longer_load_still_shows_is_not_gone(gate, build, 
     assert (answer["exit_code"], states(answer)) == (1, {claim: "recurred"})
 
 
+@pytest.mark.system
+def test_the_variations_of_an_earlier_build_do_not_close_a_failure_that_has_returned(gate, build):
+    fail_once(gate, build)
+    with_rate_of_reduction()
+    assert states(gate("--only", "crashes", "--cpu-budget", "18s")) == {"crashes": "unseen"}
+    build.run = failing_if(lambda plan: (plan.load_seed or 0) >= 1000)
+    assert states(gate("--only", "crashes")) == {"crashes": "recurred"}
+
+
 def has_frequent_crashes(plan):
     return len(plan.script) > 20
 
