@@ -18,7 +18,7 @@ Anomaly Body Budget Bug Checker Claim Client Cluster ClusterError CommandService
 Effect FaultDescription ILLEGAL UNKNOWN FaultNotApplied Service System Servers WireProtocol SimCluster
 Failed Fault FaultImpact Generator History HistoryError Host Indeterminate Injection Membership Model Nemesis Node
 NodeError NodeService Operation Outcome Replicated Result RpcError SplitbrainError Steps SyncClient Table Target
-Toy Trial Type Unsupported UsageError Verdict Workload WrongAnswer check check_leniently generators run
+Toy Trial Type Unsupported UsageError Verdict Workload WrongAnswer check check_leniently generators operations run
 """.split()  # noqa: SIM905  # one a line would be fifty lines
 """A new name is added here and in docs/api.md. Removing one needs an upgrade step."""
 

@@ -81,6 +81,7 @@ def test_search_filters_and_jumps(tmp_path: Path) -> None:
         assert timeline.filter == "4711 node:n3"
         timeline.open("#at=1.000000")
         timeline.click(SELECTED)
+        timeline.press("Enter")
         assert (timeline.filter, timeline.count) == ("4711", 3), "a log line narrows everything to its ID"
         timeline.open("#find=kind:log+is:error")
         assert timeline.texts(".entry")[-1] == "3.0000 log line n2 KeyError: 47110"
