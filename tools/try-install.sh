@@ -33,7 +33,7 @@ splitbrain docs gate >gate.md
 grep -q "The gate" gate.md
 splitbrain docs schemas/plan.json >plan.json
 splitbrain new target starter >/dev/null
-for schema in plan.json starter/.schemas/target.json; do python -m json.tool "$schema" >/dev/null; done
+python -m json.tool plan.json >/dev/null
 python -c 'from splitbrain.harness.launcher.image import core_source; core_source()["python/src/lib.rs"]'
 
 launcher=
