@@ -49,9 +49,6 @@ from splitbrain.harness.terminal.progress import Ticker
 _SEARCH_SHARE_MIN = 0.5
 """The share of its budget that the search keeps, however long the earlier failures take."""
 
-_REDUCTIONS = 2
-"""The variations of a program cost about as much as its reduction, and so do its frequent crashes."""
-
 _log = logging.getLogger("splitbrain")
 
 
@@ -137,11 +134,11 @@ def _is_only_late(run: Run, folder: RunFolder) -> bool:
 
 
 def _test(verification: Verification, settings: Settings) -> None:
-    """Each failure may take as much CPU time as two reductions, or as the whole search if that is more."""
+    """Each failure may take as much CPU time as its reduction, or as the whole search if that is more."""
     failure, build = verification.failure, verification.build
     search_cpu_s = min(settings.cpu_budget_s, settings.budget_s * settings.workers)
     with Attempts(workers_for(build, settings.workers), failure, others=failure.others_in(build)) as pool:
-        pool.budget = Budget(cpu_s=max(_REDUCTIONS * budget_cpu_s(), search_cpu_s), may_include_start=False)
+        pool.budget = Budget(cpu_s=max(budget_cpu_s(), search_cpu_s), may_include_start=False)
         verification.test_new_build(pool)
 
 

@@ -462,14 +462,23 @@ _RESTARTS_RUNS, _RESTART = 2, "50ms"
 _CROWD, _CROWDED_RUNS = 24, 2
 """The clients of the search's smaller crowd. A race that three runs of four show then escapes once in sixteen times."""
 
-CRASHING_RUNS, _CRASHES, _CRASHED_KEYS = 8, 32, 20
-"""A crash tests only the last few writes. A defect that is left on one key in twenty takes about 80 crashes.
-
-Each costs a program a start, so they are spread over several runs, after any of which a budget may end.
-"""
+_CRASHES, _CRASHED_KEYS = 32, 20
+"""The crashes and the keys of one run. A budget may end after any run."""
 
 _CRASH_PERIOD_S, _CRASH_S = 0.2, 0.02
 """At the usual 20 requests a second, about one write then precedes each crash."""
+
+_CRASHING_RUNS = 8
+"""A crash tests only the last few writes. A defect that is left on one key in twenty takes about 80 crashes."""
+
+_PROGRAM_STARTS = 96
+"""A start of a program costs a quarter of a CPU second with Python, so programs crash less often than stores."""
+
+_AT_UNSYNCED_REPLY = {"aim": "unsynced-reply", "loses": "all", "interval": "400ms"}
+"""The options with which one power loss of a program tests all the writes for which it waits."""
+
+_PROGRAM_PERIOD_S = 0.6
+"""The period has room for that wait, and for requests after the restart."""
 
 
 def harder_plans(reduced: Plan, recorded: Plan, expect: Expectation, claimed: Collection[str]) -> Iterator[Plan]:
@@ -484,21 +493,37 @@ def harder_plans(reduced: Plan, recorded: Plan, expect: Expectation, claimed: Co
         yield from _with_more_clients(reduced)
 
 
-def with_frequent_crashes(reduced: Plan, expect: Expectation, claimed: Collection[str]) -> Plan | None:
-    """Returns a plan that repeats the crashes of a failure several times a second, if it needs no other fault.
+def with_frequent_crashes(reduced: Plan, expect: Expectation, claimed: Collection[str]) -> list[Plan]:
+    """Returns plans that repeat the crashes of a failure several times a second, if it needs no other fault.
 
     Only in a simulation does a start take no time.
     """
     are_crashes = all(Effect.RESTARTS in installed_description(family).effects for family in reduced.families)
     is_allowed = set(reduced.families) <= set(claimed) and not expect.measures_time
     if not (reduced.script and not reduced.nemeses and are_crashes and is_allowed and reduced.cluster.name == "sim"):
-        return None
+        return []
+    crashes = without_failover_waits(reduced, 0).script
+    if not resolve(reduced).cluster_class.is_supervised:
+        return [_crashing(reduced, crashes, _CRASH_PERIOD_S)] * _CRASHING_RUNS
+    runs = math.ceil(_PROGRAM_STARTS / (_CRASHES * reduced.nodes))
+    return [_crashing(reduced, list(map(_aimed, crashes)), _PROGRAM_PERIOD_S)] * runs
+
+
+def _crashing(reduced: Plan, crashes: Sequence[Entry], period_s: float) -> Plan:
     script = [
-        entry.model_copy(update={"at": round(number * _CRASH_PERIOD_S, 3), "lasts": _CRASH_S, "id": None})
-        for number, entry in zip(range(1, _CRASHES + 1), cycle(without_failover_waits(reduced, 0).script))
+        entry.model_copy(update={"at": round(number * period_s, 3), "lasts": _CRASH_S, "id": None})
+        for number, entry in zip(range(1, _CRASHES + 1), cycle(crashes))
     ]
     plan = reduced.model_copy(update={"script": script, "faults": [], "time": script[-1].at + _MARGIN_S})
     return with_keys(plan, max(keys, _CRASHED_KEYS)) if (keys := keys_of(plan)) else plan
+
+
+def _aimed(crash: Entry) -> Entry:
+    """Aims a power loss at a reply that precedes its sync, unless it already waits for a moment of its own."""
+    if crash.family != _POWER or any(map(crash.options.get, (TRIGGER, "aim", "when"))):
+        return crash
+    draw = crash.draw and {**crash.draw, "aim": _AT_UNSYNCED_REPLY["aim"]}
+    return crash.model_copy(update={"options": crash.options | _AT_UNSYNCED_REPLY, "draw": draw})
 
 
 def _with_longer_load(reduced: Plan, recorded: Plan) -> Plan:

@@ -27,7 +27,6 @@ from splitbrain.harness.failures import record
 from splitbrain.harness.failures.new_build import identity
 from splitbrain.harness.failures.plans import (
     BUILD,
-    CRASHING_RUNS,
     SECOND_FAULTS,
     awaited_faults,
     harder_plans,
@@ -177,8 +176,9 @@ class FixTest:
                 return wanted - progress.passed_as_recorded
             case Step.HARDER:
                 return len(self._harder) - progress.tried_harder
-            case Step.CRASHING if self._crashing and progress.passed_crashing == progress.tried_crashing:
-                return CRASHING_RUNS - progress.tried_crashing  # a system that serves nothing between them gets no more
+            # A system that serves nothing between the crashes gets no more of them.
+            case Step.CRASHING if progress.passed_crashing == progress.tried_crashing:
+                return len(self._crashing) - progress.tried_crashing
         return 0
 
     def plans(self) -> Iterator[Plan]:
@@ -189,8 +189,8 @@ class FixTest:
                 plan, first = self._as_recorded, progress.tried_as_recorded
             case Step.HARDER:
                 return iter(self._harder[progress.tried_harder :])
-            case Step.CRASHING if self._crashing:
-                plan, first = self._crashing, progress.tried_crashing
+            case Step.CRASHING:
+                return map(self.vary, self._crashing[progress.tried_crashing :], count(progress.tried_crashing))
             case _:
                 plan = with_substitutes(self.reduced) if progress.has_substitutes else self.reduced
                 first = self.first + progress.tried
@@ -254,9 +254,9 @@ class FixTest:
         return [plan for plan in plans if not misfit(plan)]
 
     @cached_property
-    def _crashing(self) -> Plan | None:
-        plan = with_frequent_crashes(passable(self.reduced, self.progress), self.expect, self.claimed or ())
-        return self.as_claimed(plan) if plan and not misfit(self.as_claimed(plan)) else None
+    def _crashing(self) -> list[Plan]:
+        plans = with_frequent_crashes(passable(self.reduced, self.progress), self.expect, self.claimed or ())
+        return [plan for plan in map(self.as_claimed, plans) if not misfit(plan)]
 
 
 def passable(plan: Plan, progress: FixProgress) -> Plan:
