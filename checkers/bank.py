@@ -11,6 +11,7 @@ counterexample is then a pair of reads that differ.
 """
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -50,12 +51,14 @@ class Bank(CollectionChecker):
     figures: ClassVar[Mapping[str, str]] = {
         "units of money made": "money_made",
         "units of money lost": "money_lost",
-        "units of money overdrawn": "money_overdrawn",
+        "transfers that overdrew an account": "overdrafts",
         "audits that found a wrong total": "wrong_total",
         "audits that found an account overdrawn": "negative_balance",
     }
     totals: ClassVar[Mapping[str, str]] = {
-        **dict.fromkeys(("units of money made", "units of money lost", "units of money overdrawn"), "money"),
+        "units of money made": "money",
+        "units of money lost": "money",
+        "transfers that overdrew an account": "transfers",
         "audits that found a wrong total": "reads",
         "audits that found an account overdrawn": "reads",
     }
@@ -79,15 +82,15 @@ class Bank(CollectionChecker):
 
         `stats` has `reads`, `transfers` (acknowledged) and a count per anomaly kind. If the option `total` is not set,
         `total_taken_for_right` is the sum that the checker assumed. If `total` is set, it is `money`, and `money_made`
-        and `money_lost` are the largest surplus and shortfall in the final reads. `money_overdrawn` is the largest sum
-        of forbidden negative balances in one read.
+        and `money_lost` are the largest surplus and shortfall in the final reads. If `opening` is set, `overdrafts`
+        counts the acknowledged transfers that certainly left their payer below zero, even if no read saw that.
 
         The result is inconclusive if there is no read, or only one read and no `total`. Raises `HistoryError`.
         """
         result = super().check(history, budget=budget)
         result = with_refusals(result, history, partial(of_bank, opening=self.opening))
-        overdrawn = _deepest_overdraft(history) if result.stats.get("negative_balance") else 0
-        money = {"money": self.total, "money_overdrawn": overdrawn, **self._ending(history)}
+        overdrafts = None if self.opening is None else len(self._overdrafts(history))
+        money = {"money": self.total, "overdrafts": overdrafts, **self._ending(history)}
         return replace(result, stats={**result.stats, **money})
 
     def report(self, history: History) -> native.CollectionReport:
@@ -97,6 +100,25 @@ class Bank(CollectionChecker):
 
     def passed(self, stats: Mapping[str, Any]) -> str:
         return f"{count(stats['reads'], 'read')} found the same total, during {count(stats['transfers'], 'transfer')}"
+
+    def _excesses(self, history: History) -> Mapping[str, set[int]]:
+        return {"overdrawn": self._overdrafts(history)}
+
+    def _overdrafts(self, history: History) -> set[int]:
+        """Keeps the highest balances that are possible: a transfer may arrive at once, and is paid when it is `ok`."""
+        transfers = [one for one in requests(history, "transfer", "read") if one.f == "transfer" and not one.failed]
+        if self.opening is None or self.negative_balances or not all(map(_is_complete, transfers)):
+            return set()
+        credits = [(transfer.start_ns, False, transfer) for transfer in transfers]
+        debits = [(transfer.end_ns, True, transfer) for transfer in transfers if transfer.ok]
+        gained: Counter[str] = Counter()
+        found = set()
+        for _, is_debit, transfer in sorted(credits + debits, key=lambda entry: entry[:2]):
+            account = str(transfer.asked["from" if is_debit else "to"])
+            gained[account] += -transfer.asked["amount"] if is_debit else transfer.asked["amount"]
+            if is_debit and self.opening + gained[account] < 0:
+                found.add(transfer.ops[0])
+        return found
 
     def _ending(self, history: History) -> dict[str, int | None]:
         """Returns the largest surplus and the largest shortfall of money among the final reads.
@@ -121,9 +143,9 @@ class Bank(CollectionChecker):
         return PrefixStream(self, (*KINDS, WRONG_REFUSAL), so_far)
 
 
-def _deepest_overdraft(history: History) -> int:
-    reads = (_balances(read) or () for read in requests(history, "transfer", "read"))
-    return max((-sum(min(balance, 0) for balance in balances) for balances in reads), default=0)
+def _is_complete(transfer: Request) -> bool:
+    asked = transfer.asked
+    return isinstance(asked, dict) and {"from", "to"} <= asked.keys() and is_whole(asked.get("amount"))
 
 
 def _balances(request: Request) -> list[int] | None:

@@ -13,6 +13,7 @@ not count.
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import partial
+from itertools import accumulate
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers.common.collection import count
@@ -90,6 +91,15 @@ class NoOversell(Checker):
         )
         result = findings.result("no_oversell", stats, passed=passed, unproven="" if units_sold else "nothing was sold")
         return with_refusals(result, history, partial(of_item, stock=self.stock))
+
+    def _excesses(self, history: History) -> Mapping[str, set[int]]:
+        """The stock goes to the orders that were acknowledged first."""
+        found = set()
+        for sold in _Books(history).sold().values():
+            orders = sorted(sold, key=lambda order: order.end_ns)
+            units = accumulate(order.asked["units"] for order in orders)
+            found |= {order.ops[0] for order, so_far in zip(orders, units, strict=True) if so_far > self.stock}
+        return {"oversold": found}
 
 
 class NoLostOrder(JudgesEveryNode):

@@ -38,6 +38,9 @@ def write_comparison(document: ComparisonDocument, folder: Path) -> Path:
     for column in (column for example in examples for column in example["targets"].values()):
         for run in view.runs_of(column):
             _cite(run, dict(_lane_figures(column)) if run.get("run") == column.get("run") else {})
+        for cited in map(Path, column.get("overload_runs", {}).values()):
+            if RunFolder(cited).verdict.is_file():
+                write_report(cited)
 
     def address_of(run: str, _smallest: str) -> str:
         report = RunFolder(Path(run)).report
@@ -51,7 +54,13 @@ def write_comparison(document: ComparisonDocument, folder: Path) -> Path:
 
 def comparison(document: ComparisonDocument, address_of: AddressOf = no_address) -> str:
     """Renders the page."""
-    helpers = {"city": _city, "drawn_lanes": _drawn_lanes, "damage": rules.damage, "place_of": view.place_of}
+    helpers = {
+        "city": _city,
+        "control_of": view.control_of,
+        "damage": rules.damage,
+        "drawn_lanes": _drawn_lanes,
+        "place_of": view.place_of,
+    }
     pictures = [
         chart("compare_partition.html.j2", example=example, address_of=address_of, **helpers)
         for example in view.examples_in(document)

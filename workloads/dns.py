@@ -88,21 +88,27 @@ class Load(Generator):
 
     `reads` is the fraction of lookups. The names are divided among `owners` workers, and each worker updates only its
     own names. `fresh` is the next unused record value.
+
+    Lookups ask for the names that have been `updated`. Under fixed arrivals, most workers are spares that send nothing,
+    and a lookup of their names would test nothing.
     """
 
     names: int
     owners: int
     reads: float
     fresh: int
+    updated: tuple[int, ...] = ()
 
     def op(self, ctx: Context) -> Answer:
         if not ctx.free:
             return PENDING, self
         random = ctx.random.random
         if random() < self.reads:
-            return ctx.assign(Operation("read", int(random() * self.names))), self
+            names = self.updated or range(self.names)
+            return ctx.assign(Operation("read", names[int(random() * len(names))])), self
         thread = pick(ctx.free, ctx.random)
         owned = range(thread % self.owners, self.names, self.owners)
         name = owned[int(random() * len(owned))]
         update = Operation("write", name, self.fresh, ctx.crew.processes[thread])
-        return update, Load(self.names, self.owners, self.reads, self.fresh + 1)
+        updated = self.updated if name in self.updated else (*self.updated, name)
+        return update, Load(self.names, self.owners, self.reads, self.fresh + 1, updated)

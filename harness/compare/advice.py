@@ -148,8 +148,8 @@ def _behaviour(columns: Sequence[TargetFigures]) -> str:
     if any(column["outage"] for column in measured):
         return _STANCES["outage"]
     harm = ""
-    if broken := [column["workload"] for column in measured if Finding.of(column["consistent"]).is_refuted]:
-        harm = f"broke the {'rule' if len(broken) == 1 else 'rules'} of {listed(broken, 'and')}"
+    if broken := [column for column in measured if Finding.of(column["consistent"]).is_refuted]:
+        harm = f"broke {len(broken)} of the {len(measured)} rules" if len(measured) > 1 else "broke the rule"
     elif any(STALE_READS in cost for column in measured for cost in costs(column)):
         harm = "returned old data"
     if not any(column["is_partitioned"] for column in measured):

@@ -116,15 +116,16 @@ class Runs:
 
     @property
     def lacks_own_test(self) -> bool:
-        """Whether a further run of the workload could change the label.
-
-        A rule that held although nodes answered while they were cut off is suspect, and always gets another test.
-        """
+        """Whether a further run of the workload could change the label."""
         if self.consistent.is_refuted and self.available.is_refuted:
             return False
+        return self.is_suspect or bool(self.gap(self.own)) or self.available.status is Status.UNTESTED
+
+    @property
+    def is_suspect(self) -> bool:
+        """Whether the rule has held although nodes answered while they were cut off, which deserves further tests."""
         answers = (sum(counts["served"] for counts in run["sides"]["minority"].values()) for run in self.own)
-        is_suspect = not self.consistent.is_refuted and max(answers, default=0) >= ASKED_MIN
-        return is_suspect or bool(self.gap(self.own)) or self.available.status is Status.UNTESTED
+        return not self.consistent.is_refuted and max(answers, default=0) >= ASKED_MIN
 
     # The findings.
 

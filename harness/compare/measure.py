@@ -3,6 +3,7 @@
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from itertools import compress
@@ -158,6 +159,15 @@ class Measure:
             for words, statistic in checker_attributes(name).totals.items()
             if (total := number_at(self._check(name).stats, statistic)) is not None
         }
+
+    def excesses(self, rule: Rule) -> dict[str, set[int]]:
+        """Returns the invocations that took more money or stock than there was."""
+        found: dict[str, set[int]] = {}
+        for name in rule.checkers:
+            with suppress(HistoryError):
+                checker, history = self.facts.checks.prepared(name)
+                found |= checker._excesses(history)
+        return found
 
     def harm(self) -> ModelViolation | None:
         """Returns the first violation that a checker with counts has found."""

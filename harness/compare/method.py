@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from splitbrain.harness.basics.errors import HarnessError, UsageError
+from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Job, Keep
 from splitbrain.harness.batch.runner import Runner, Steps
@@ -56,8 +57,8 @@ def measure(
         figures = (extended.get(pair) or replace(runs, omitted=omitted or _UNAFFORDABLE)).to_json(pair.label)
         measured[pair] = figures | {"seeds_planned": len(seeds)}
         if subject := _with_capacity(entrants[pair]):
-            loads = TippingPoint(gap=omitted) if omitted else _tipping_point(runner, subject)
-            measured[pair]["overload"] = loads.to_json()
+            unsearched: TargetFigures = {"overload": TippingPoint(gap=omitted).to_json()}
+            measured[pair] |= unsearched if omitted else _highest_loads(runner, subject)
     return measured
 
 
@@ -95,8 +96,8 @@ def _extra_runs(entrant: Entrant, runs: Runs) -> Steps[Runs]:
         """Each is chosen from the `runs` so far."""
         if runs.lacks_own_test:
             yield plans.extra_trial(entrant, entrant.written.workload, is_led=runs.is_led)
-        if runs.stance == "CP" and not runs.shown["rule"]["is_invariant"]:
-            yield plans.brief_trial(entrant)
+        if runs.is_suspect or (runs.stance == "CP" and not runs.shown["rule"]["is_invariant"]):
+            yield plans.brief_trial(entrant, is_answering=runs.available.holds)
         if not runs.consistent.is_refuted and (workload := plans.loss_workload(entrant.written)):
             yield plans.extra_trial(entrant, workload, is_led=runs.is_led)
 
@@ -154,11 +155,22 @@ def _with_capacity(entrant: Entrant) -> Subject | None:
     return subject if subject.capacities and subject.has_rate else None
 
 
-def _tipping_point(runner: Runner, subject: Subject) -> TippingPoint:
+def _highest_loads(runner: Runner, subject: Subject) -> TargetFigures:
+    """Returns the result of the search, with a run that shows each of its loads."""
+    folders: dict[tuple[float | None, bool, Verdict], str] = {}
+
     def execute(step: Step) -> Reading | None:
-        run = runner.run(Job(step.plan, observe=Gauge))
+        run = runner.run(Job(step.plan, keeping=Keep.ALL, observe=Gauge, has_report=False))
         if run and run.error:
             raise run.error
+        if run:
+            folders[step.plan.workload.options["rate"], bool(step.plan.families), run.seen.verdict] = run.folder
         return run.seen if run else None
 
-    return Search(subject, execute).tipping_point()
+    found = Search(subject, execute).tipping_point()
+    runs = {
+        "served": folders.get((found.served, False, Verdict.PASS)),
+        "recovered": folders.get((found.recovered, True, Verdict.PASS)),
+        "tipped": folders.get((found.tipped, True, Verdict.FAIL)),
+    }
+    return {"overload": found.to_json(), "overload_runs": {load: run for load, run in runs.items() if run}}

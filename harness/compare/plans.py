@@ -189,9 +189,7 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
         plan = plan.model_copy(update={"expect": [], "skip": []})
     contender = _resolved(plan)
     pace = _Pace.of([contender])
-    plan = _in_two_cities(_under_load(plan, pace, usual_recovery_s(contender), kept=()))
-    few = {"arrivals": "sustained", "concurrency": _SESSIONS_PER_NODE * len(contender.system.serving)}
-    plan = _if_valid(plan.model_copy(update=few), plan)
+    plan = _with_few_clients(_in_two_cities(_under_load(plan, pace, usual_recovery_s(contender), kept=())))
     sides = _sides(_resolved(plan)) if is_own or not is_led else []
     victims: Sequence[str | list[str]] = [ONE_PRIMARY, *sides] if is_led else [*sides]
     held = 0 if has_known_timers(contender) else 1 if is_led else len(sides)
@@ -199,15 +197,18 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
     return Trial(_cutting(plan, pace, victims, held=held, like=entrant.written), name, cuts_each_node=bool(sides))
 
 
-def brief_trial(entrant: Entrant) -> Trial:
-    """Returns one run of many reads across brief cuts. A copy that expires quickly is stale only as a cut begins."""
+def brief_trial(entrant: Entrant, *, is_answering: bool) -> Trial:
+    """Returns one run of many reads across brief cuts. Some reads are stale, or go back in time, only as a cut begins.
+
+    A target that `is_answering` while it is cut off needs no spare clients.
+    """
     contender = _resolved(_plain(entrant.written))
     cut_s = max(_BRIEF_CUT_S, 2 * contender.layout.longest_round_trip_s)  # a write must finish during the cut
     calm_s = _Pace.of([contender]).before_s
     pace = _Pace(calm_s, cut_s, cut_s, _BRIEF_NODE_RATE * len(contender.system.serving))
     plan = _under_load(contender.plan, pace, usual_recovery_s(contender), kept=())
     plan = _with_options(plan, _mix(contender.workload, _BRIEF_READS_PER_WRITE), kept=())
-    [plan] = _with_spare_clients([plan])
+    plan = _with_few_clients(plan) if is_answering else _with_spare_clients([plan])[0]
     victims = list(islice(cycle(_sides(contender)), _BRIEF_CUTS))
     return Trial(_cutting(plan, pace, victims, like=entrant.written), "brief cuts", _SHORT)
 
@@ -360,6 +361,11 @@ def _mix(workload: Workload, reads_per_write: int) -> Mapping[str, Any]:
 def _key_count(workload: object, option: str) -> int:
     count = getattr(workload, option, None)
     return count if isinstance(count, int) else 0
+
+
+def _with_few_clients(plan: Plan) -> Plan:
+    few = {"arrivals": "sustained", "concurrency": _SESSIONS_PER_NODE * len(_resolved(plan).system.serving)}
+    return _if_valid(plan.model_copy(update=few), plan)
 
 
 def _with_spare_clients(plans: Sequence[Plan]) -> list[Plan]:

@@ -204,18 +204,24 @@ def _cuts(history: History, nodes: list[str]) -> RunFigures:
 
 
 def _harms(measure: Measure, rule: Rule) -> dict[str, Harmed]:
-    """Returns the further lanes of the picture. Only the first proofs are kept, so there may be more breaches."""
+    """Returns the further lanes of the picture."""
     loss, stale = measure.facts.loss, {event for event, is_stale in (measure.staleness or {}).items() if is_stale}
+    excesses = {word: Harmed(events, WRITE) for word, events in measure.excesses(rule).items() if events}
+    return {
+        **(excesses or _breaches(measure, rule)),
+        "lost a write": Harmed(loss.events, WRITE, is_exact=loss.is_exact and len(loss.events) == loss.count),
+        "read old data": Harmed(stale, READ),
+    }
+
+
+def _breaches(measure: Measure, rule: Rule) -> dict[str, Harmed]:
+    """Marks the last request of each proof. Only the first proofs are kept, so there may be more breaches."""
     results = map(measure.result, rule.checkers if rule.is_invariant else ())
     anomalies = [anomaly for result in results if result for anomaly in result.anomalies if "lost" not in anomaly.type]
     invocations = set(client_answers(measure.facts.history).index)
     alike = (anomaly for anomaly in anomalies if anomaly.type == anomalies[0].type)
     breaches = {max(invocations.intersection(anomaly.ops), default=-1) for anomaly in alike}
-    return {
-        **({anomalies[0].type.replace("-", " "): Harmed(breaches, is_exact=False)} if anomalies else {}),
-        "lost a write": Harmed(loss.events, WRITE, is_exact=loss.is_exact and len(loss.events) == loss.count),
-        "read old data": Harmed(stale, READ),
-    }
+    return {anomalies[0].type.replace("-", " "): Harmed(breaches, is_exact=False)} if anomalies else {}
 
 
 def _availability(experiment: Experiment, requests: Requests) -> RunFigures:

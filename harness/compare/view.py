@@ -42,6 +42,8 @@ _MEANING = (
     "Which is better depends on the rule. If it limits something that both sides share, such as money or stock, each "
     "side can spend it, and no later merge can undo that. If the changes of both sides can be merged, such as posts, "
     "answering costs only some old data for a while.",
+    "Changes also take time to travel while the network works, so a store that answers at once does some of this "
+    "damage without any split. A split gives it more time, and hides it from both sides until their copies are merged.",
     "A store is recommended only if it kept the rule in every run, and one of them cut off its primary, the server "
     "that takes the writes. The labels are measured: CP kept the rule but turned requests away, and AP served at least "
     "90 % of each kind of request on both sides, and its copies agreed again.",
@@ -85,6 +87,11 @@ def runs_of(column: TargetFigures) -> list[RunFigures]:
     planned = column["runs"] or [column]
     controls = [run for run in column.get("control_runs", ()) if run not in planned]
     return [*controls, *planned, *column["extra_runs"]]
+
+
+def control_of(column: TargetFigures) -> RunFigures | None:
+    """Returns the run without faults for the target's figures. Earlier releases made none."""
+    return next((run for run in column.get("control_runs", ()) if run["seed"] == column["seed"]), None)
 
 
 def figures_of(run: RunFigures) -> dict[str, str]:
@@ -168,7 +175,7 @@ def _cost_rows(column: TargetFigures, common: str, *, has_room: bool) -> Iterato
     if column["models"] is None:
         yield [NOT_MEASURED, "", "", ""]
         return
-    control = next((run for run in column.get("control_runs", ()) if run["seed"] == column["seed"]), None)
+    control = control_of(column)
     shown = next((run for run in column["runs"] if control and run["run"] == column["run"]), column)
     faulty = None if shown == control else shown
     before, after = _counts(control) if control else {}, _counts(shown)
@@ -250,14 +257,16 @@ def _isolation_table(examples: Sequence[Example]) -> Table:
 
 def _load_table(examples: Sequence[Example]) -> Table:
     """It has rows only for the targets that have a capacity."""
-    rows = []
+    rows: list[list[Text]] = []
     for example in examples:
         for label, column in example["targets"].items():
             if "overload" in column:
                 found = TippingPoint.model_validate(column["overload"])
                 tipped = f"{found.trigger} at {found.tipped:g}/s" if found.tipped else ""
                 remark = "; ".join(filter(None, (tipped, found.gap))) or "none seen"
-                rows.append([label, found.served_text, found.recovered_text, remark])
+                texts = {"served": found.served_text, "recovered": found.recovered_text, "tipped": remark}
+                links = {load: Link(run) for load, run in column.get("overload_runs", {}).items()}
+                rows.append([label, *(Span(text, "", links.get(load)) for load, text in texts.items())])
     return Table(["store", "highest load served", "highest load recovered from", "lasting overload after"], rows)
 
 

@@ -214,6 +214,10 @@ class Checker:
         """Returns the index of each stale read's invocation, if the checker counts stale reads."""
         return None
 
+    def _excesses(self, history: History) -> Mapping[str, set[int]]:
+        """Returns the invocations of the requests that took more than there was, under a word such as "oversold"."""
+        return {}
+
 
 def checker_attributes(name: str) -> Checker:
     """Returns the class attributes of the named checker, which need no options. Raises `UnknownName`."""

@@ -293,6 +293,7 @@ class TargetFigures(RunFigures, total=False):
     damage: list[Damage]
     """One entry for each run that did any."""
     overload: HighestLoads
+    overload_runs: dict[str, str]
     """In requests a second. Present if the target has a capacity."""
 
 

@@ -253,7 +253,8 @@ def _requests(
 ) -> Generator:
     """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
     plan = experiment.plan
-    if plan.workload.name in _OVERWRITING and checks_losses(experiment.claims):
+    is_measured = experiment.measures_models and "lost_writes" in experiment.workload.invariants
+    if plan.workload.name in _OVERWRITING and (is_measured or checks_losses(experiment.claims)):
         workload = holding(workload)
     if rate := fixed_rate(plan, experiment.workload):
         demand.nodes, streams = experiment.system.serving, experiment.load_streams

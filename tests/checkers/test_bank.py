@@ -92,3 +92,17 @@ def test_what_was_made_or_lost_is_what_the_final_reads_say() -> None:
     assert bank(early, look(60, 7, 6), look(70, 7, 1), look(80, 7, 0), total=10) == (3, 3)
     assert bank(early, look(60, 99, 99, outcome=Type.FAIL), look(70, 5, None), total=10) == (None, None)
     assert bank(early, look(60, 7, 3)) == (None, None), "nobody said how much there is"
+
+
+@pytest.mark.parametrize(
+    ("deposit_at", "outcome", "overdrafts"),
+    [(0, Type.OK, 0), (0, Type.INFO, 0), (22, Type.OK, 0), (0, Type.FAIL, 1), (30, Type.OK, 1)],
+)
+def test_an_overdraft_counts_if_no_deposit_can_have_covered_it(deposit_at: int, outcome: Type, overdrafts: int) -> None:
+    def transfer(at: int, payer: int, outcome: Type = Type.OK) -> Did:
+        value = {"from": payer, "to": 1 - payer, "amount": 6}
+        return Did(at, 5, "transfer", None, value, value, outcome)
+
+    history = history_with([transfer(10, 0), transfer(20, 0), transfer(deposit_at, 1, outcome)])
+    assert Bank(opening=10).check(history, budget=Budget()).stats["overdrafts"] == overdrafts
+    assert Bank(opening=10, negative_balances=True).check(history, budget=Budget()).stats["overdrafts"] == 0

@@ -27,6 +27,14 @@ def test_few_update_and_no_record_comes_twice() -> None:
     assert len(set(records)) == len(records) and 0.03 < len(records) / len(ops) < 0.07
 
 
+def test_lookups_ask_for_names_that_have_been_updated() -> None:
+    updated = set()
+    for op in load(Dns(names=500, concurrency=5, mix={"read": 1, "write": 1}), 100):
+        if op.f == "write":
+            updated.add(op.key)
+        assert op.key in updated or not updated
+
+
 def test_every_worker_owns_names_and_resolves_all_in_the_end() -> None:
     assert Dns(concurrency=7).names == 14
     assert Counter((op.process, op.f, op.key) for op in ending(Dns(names=4, concurrency=4))) == {

@@ -65,6 +65,9 @@ def test_each_example_says_what_to_choose_and_what_that_costs(splitbrain: Splitb
             counts = run["refusals"]["orders"]
             shown = run["figures"]["units oversold"], counts["refused"] + counts["unanswered"]
             assert oversold_and_turned_away(history_of(splitbrain, run["run"])) == shown
+    oversold = [side["lanes"]["oversold"] for side in checkout["targets"]["crdt"]["picture"]["sides"]]
+    units = checkout["targets"]["crdt"]["figures"]["units oversold"]
+    assert units / 5 <= sum(lane["count"] for lane in oversold) <= units, "an order has 1 to 5 units"
     page = html.unescape((splitbrain.folder / compared["report"]).read_text())
     markdown = (splitbrain.folder / "examples.md").read_text().replace("\\", "")
     for example in compared["examples"]:
@@ -86,6 +89,16 @@ def test_a_primary_that_the_first_cut_misses_is_cut_off_too(splitbrain: Splitbra
     column = example["targets"]["async-replica"]
     assert example["chosen"] == [] and column["lost_writes"]
     assert set(column["primaries"]) <= set(column["cut_off"]) != set(column["runs"][0]["cut_off"])
+
+
+def test_a_read_that_goes_back_only_as_a_cut_begins_is_found(splitbrain: Splitbrain) -> None:
+    [example] = splitbrain.json("compare", "sloppy-quorum", "--workload", "catalog", "--seed", "2")["examples"]
+    assert (example["chosen"], example["kept"]["sloppy-quorum"]["status"]) == ([], "refuted")
+
+
+def test_a_store_need_not_claim_the_rule_to_be_recommended(splitbrain: Splitbrain) -> None:
+    words = ("--workload", "dns", "--expect", "converges", "--nodes", "3", "--seed", "1")
+    assert splitbrain.json("compare", "crdt", *words)["examples"][0]["chosen"] == ["crdt"]
 
 
 EXAMPLES = ("bank", "checkout", "catalog", "timeline", "chat", "dns")

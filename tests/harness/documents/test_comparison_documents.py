@@ -39,7 +39,7 @@ def test_a_comparison_prints_only_declared_fields(tmp_path):
     assert_declared(ComparisonDocument, comparison)
     assert comparison.keys() == ComparisonDocument.__annotations__.keys()
     lacking = TargetFigures.__annotations__.keys() - comparison["targets"]["multi-leader"].keys()
-    assert lacking == {"situation", "overload"}, "the types require no field, so mypy cannot tell that one is missing"
+    assert lacking == {"situation", "overload", "overload_runs"}, "the types require no field, so mypy misses one"
 
 
 def test_a_target_that_recorded_nothing_is_valid():

@@ -34,11 +34,12 @@ def test_ten_lines_of_pandas_recompute_the_demo(
 
     show.draw(view.outline(document))
     screen = capsys.readouterr().out.splitlines()
-    assert sum(len(line) // 101 + 1 for line in screen) <= 30
-    assert max(map(len, screen[1:])) <= 100, "only the headline may wrap"
+    assert len(screen) <= 30 and max(map(len, screen)) <= 100
+    for page in ("README.md", "docs/cap-table.md"):
+        assert "\n".join(line.rstrip() for line in screen[:-1]) in (ROOT / page).read_text()
 
     script = PAGE.files["recompute.py"]
-    assert len(script.strip().splitlines()[1:]) == 10
+    assert len(script.strip().splitlines()[2:]) == 10, "besides the name of the file, and the imports"
     (tmp_path / "recompute.py").write_text(script)
     monkeypatch.chdir(tmp_path)
     frames: list[object] = []
@@ -52,8 +53,7 @@ def test_ten_lines_of_pandas_recompute_the_demo(
         example, store = row[0] or example, row[1].partition(" ")[0] or store
         for case, cell in zip(("no fault", "one cut"), row[3:5], strict=True):
             count, total = map(int, re.findall(r"\d+", cell))
-            totals = {found[-1] for found in recomputed if found[:4] == (example, store, case, count)}
-            assert total in totals or (totals and "money" in row[2]), (example, store, row)
+            assert (example, store, case, count, total) in recomputed, row
 
 
 @pytest.mark.system

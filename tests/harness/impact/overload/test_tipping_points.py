@@ -78,7 +78,10 @@ def test_the_triggers_follow_the_target_and_the_options() -> None:
 def test_a_comparison_shows_both_loads(tmp_path: Path) -> None:
     (tmp_path / "plan.yaml").write_text(json.dumps(STORE | {"script": fault("surge"), "seed": 1}))
     answer = answer_of(tmp_path, "compare", "multi-leader", "--plan", "plan.yaml", "--markdown", "table.md")
-    found = answer["targets"]["multi-leader"]["overload"]
+    found, runs = (answer["targets"]["multi-leader"][name] for name in ("overload", "overload_runs"))
+    assert set(runs) == {load for load in ("served", "recovered", "tipped") if found[load]}
+    page = (tmp_path / answer["report"]).read_text()
+    assert all(f"{Path(run).name}/report.html" in page for run in runs.values())
     assert 14 < found["recovered"] < 18 < found["served"] < 20
     assert "of its answers after the clients had given up" in found["slowest"]
     for file in "table.md", answer["report"]:
