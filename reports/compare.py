@@ -28,7 +28,7 @@ _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
 _CAPTION = (
     "Each stroke is a request, and time runs to the right. The network is split during the shaded band. "
-    "Each figure links to its run."
+    "The lines below each picture count the cost for both sides together. Each figure links to its run."
 )
 
 
@@ -57,6 +57,7 @@ def comparison(document: ComparisonDocument, address_of: AddressOf = no_address)
     helpers = {
         "city": _city,
         "control_of": view.control_of,
+        "counts": view.counts_of,
         "damage": rules.damage,
         "drawn_lanes": _drawn_lanes,
         "place_of": view.place_of,

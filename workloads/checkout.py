@@ -51,7 +51,7 @@ class Checkout(BaseWorkload):
     name: ClassVar[str] = "checkout"
     model: ClassVar[str] = "no_oversell"
     _effects: ClassVar = {"read": READ, "order": WRITE}
-    asks_for: ClassVar[Mapping[str, str]] = {"order": "orders"}
+    asks_for: ClassVar[Mapping[str, str]] = {"order": "orders", "read": "stock checks"}
     invariants: ClassVar[Mapping[str, str]] = {
         "no_oversell": "nothing is oversold",
         "no_lost_order": "no order is lost or doubled",

@@ -240,7 +240,7 @@ def _caption(field: Sequence[Entrant], seeds: Sequence[int]) -> str:
     if first := next((entrant.trials[0] for entrant in field if entrant.trials), None):
         faults = f"faults: {', '.join(first.plan.families)}"
         if first.gap != OWN_FAULTS:
-            faults = f"{first.name} for {first.plan.script[0].lasts:g} s, then each other side"
+            faults = f"{first.name} for {first.plan.script[0].lasts:g} s (other runs cut other nodes)"
     used = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
     return f"{nodes}, {plans[0].time:g} s of load, {faults}, {used}"
 

@@ -27,8 +27,8 @@ _CLAUSES_MAX = 3
 """A headline with more would push the picture off the first screen, so it groups the targets by their labels."""
 
 _STANCES: Mapping[StanceName, str] = {
-    "CP": "kept the rule but turned clients away",
-    "AP": "kept answering",
+    "CP": "kept the rule but turned clients away during a split",
+    "AP": "always answered",
     "neither": "failed at the rule and at service",
     "outage": "had an outage",
     "not tested": "could not be classified",
@@ -108,9 +108,7 @@ def _reason(column: TargetFigures, kept: Finding, *, is_chosen: bool) -> str:
         return f"kept the rule {conditions(column)}, and met no other faults"
     if is_chosen:
         return ""
-    return "kept the rule too, but " + (
-        "turned customers away" if _service(column) else "stopped writing on both sides"
-    )
+    return "kept the rule too, but " + ("turned customers away" if _service(column) else "stopped writes on both sides")
 
 
 def labels_of(examples: Sequence[Example]) -> dict[str, list[StanceName]]:
@@ -136,9 +134,7 @@ def headline(examples: Sequence[Example]) -> list[str]:
         f"{few([label for label in behaviours if behaviours[label] == words], 'store')} {words}"
         for words in dict.fromkeys(behaviours.values())
     ]
-    first, *others = clauses or ["No target was measured"]
-    is_split = any(column["is_partitioned"] for of_target in columns.values() for column in of_target)
-    return [f"When the network split, {first}" if is_split else first, *others]
+    return clauses or ["No target was measured"]
 
 
 def _behaviour(columns: Sequence[TargetFigures]) -> str:
@@ -155,8 +151,8 @@ def _behaviour(columns: Sequence[TargetFigures]) -> str:
     if not any(column["is_partitioned"] for column in measured):
         return f"{harm or 'showed no violation'} {conditions(measured[0])}"
     if any(rules.judge_availability(run["sides"], {}).is_refuted for one in measured for run in (one, *one["runs"])):
-        return f"turned customers away, and {harm}" if harm else "turned customers away"
-    return f"kept answering but {harm}" if harm else "kept answering"
+        return "turned customers away during a split" + f", and {harm}" * bool(harm)
+    return "always answered" + f", but {harm}" * bool(harm)
 
 
 # The same advice by need, for the field `advice` of a comparison in which each target ran one workload.

@@ -1,7 +1,7 @@
 """Reads from a run's history what the clients of each side saw, and what its faults put to the test."""
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -20,10 +20,10 @@ from splitbrain.harness.documents.comparison import (
     Share,
 )
 from splitbrain.harness.history.answers import NO_NODE, client_answers
-from splitbrain.harness.history.events import markers
+from splitbrain.harness.history.events import PROBING, markers
 from splitbrain.harness.history.faults import Effect, FaultSpan, Status, fault_spans, load_end_ns
 from splitbrain.harness.history.history import History
-from splitbrain.harness.history.operation import READ, WITH_STEPS, WRITE, DataEffect, Type
+from splitbrain.harness.history.operation import READ, WITH_STEPS, WRITE, Type
 from splitbrain.harness.plans.experiment import Experiment
 from splitbrain.harness.verdicts import attempts, judge
 from splitbrain.harness.verdicts.attempts import TXN, effect_of_kind, subject_in
@@ -36,8 +36,17 @@ from splitbrain.harness.verdicts.rule import Planned
 ASKED_MIN = 10
 """The fewest requests that show a failure to serve. Fewer may all have met one election or one conflict."""
 
+_STRANDED_MIN = 5
+"""The refusals of one key that no election explains if other keys work. A cut has only about nine for each DNS name."""
+
 SERVED, TURNED_AWAY = "served", "turned away"
 """The lanes that every picture has."""
+
+
+def load_span_ns(history: History) -> tuple[int, int]:
+    """Returns the beginning and the end of the load. Probes may precede it, until the system works."""
+    events = zip(history.column("time"), history.column("process"), strict=True)
+    return next((time for time, process in events if process >= 0 and process not in PROBING), 0), load_end_ns(history)
 
 
 class Requests:
@@ -50,9 +59,9 @@ class Requests:
         self._history = history
         self._answers = client_answers(history)
         self._faults = [fault for fault in fault_spans(history) if fault.status is not Status.SKIPPED]
-        self._end_ns = load_end_ns(history)
+        self._start_ns, self._end_ns = load_span_ns(history)
         self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=math.inf)
-        self._calm = self._answers.between(0, int(min(self._first_fault_ns, self._end_ns)))
+        self._calm = self._answers.between(self._start_ns, int(min(self._first_fault_ns, self._end_ns)))
 
     @cached_property
     def _calm_latencies_ns(self) -> dict[int, int]:
@@ -87,7 +96,8 @@ class Requests:
     def never_served(self) -> list[str]:
         """Returns the kinds of operation of which none was served, although enough were sent without a fault."""
         answers = self._answers
-        counts = self._counted({row: bool(answers.served[row]) for row in answers.between(0, self._end_ns)})
+        load = answers.between(self._start_ns, self._end_ns)
+        counts = self._counted({row: bool(answers.served[row]) for row in load})
         calm = self._served_when_calm(self._calm)["by_f"]
         return [f for f, of_f in calm.items() if of_f["asked"] >= ASKED_MIN and not counts["by_f"][f]["served"]]
 
@@ -121,6 +131,15 @@ class Requests:
         for row, was_served in self._outcomes_on(side, nodes).items():
             by_kind[self._kind(row, has_flows=has_flows)].append(was_served)
         return {kind: _share(by_kind[kind]) for kind in sorted(by_kind, key=operation_order)}
+
+    def stranded_keys(self, nodes: Sequence[str]) -> int:
+        """Counts the keys of which the majority served no write during the partitions, while it served other writes."""
+        outcomes = self._outcomes_on(Side.MAJORITY, nodes)
+        writes = [row for row in outcomes if is_write(self._kind(row, has_flows=False))]
+        served = [row for row in writes if outcomes[row]]
+        asked = Counter(self._answers.key[row] for row in writes if served and row > served[0])
+        working = {self._answers.key[row] for row in served}
+        return sum(count >= _STRANDED_MIN for key, count in asked.items() if key not in working)
 
     def _kind(self, row: int, *, has_flows: bool) -> str:
         answers = self._answers
@@ -284,10 +303,9 @@ _PICTURE_WIDTH = 300
 
 @dataclass(frozen=True, slots=True)
 class Harmed:
-    """The invocations that suffered one kind of harm. It can befall operations with the `effect`, or else any."""
+    """The invocations that suffered one kind of harm."""
 
     events: Collection[int]
-    effect: DataEffect | None = None
     is_exact: bool = True
 
 
@@ -297,7 +315,7 @@ def picture(history: History, nodes: Sequence[str], harms: Mapping[str, Harmed])
     if not cuts or not answers:
         return None
     cut, faults = cuts[0], [fault for fault in fault_spans(history) if fault.status is not Status.SKIPPED]
-    start_ns = max([answers.invoked_ns[0], *(fault.end_ns for fault in faults if fault.end_ns < cut.start_ns)])
+    start_ns = max([load_span_ns(history)[0], *(fault.end_ns for fault in faults if fault.end_ns < cut.start_ns)])
     end_ns = min([load_end_ns(history), *(fault.injected_at_ns for fault in faults if fault.start_ns > cut.end_ns)])
     cut_off = cut_off_by(cut, nodes)
 
@@ -317,9 +335,7 @@ def picture(history: History, nodes: Sequence[str], harms: Mapping[str, Harmed])
         }
         for name, harm in harms.items():
             rows = [row for row in sent if answers.index[row] in harm.events]
-            exposed = (row for row in sent if answers.outcome[row] == Type.OK)
-            among = {*rows, *(row for row in exposed if harm.effect in (None, answers.effect[row]))}
-            lanes[name] = lane(rows, len(among), is_exact=harm.is_exact)
+            lanes[name] = lane(rows, len(sent), is_exact=harm.is_exact)
         return {"nodes": members, "is_cut_off": members is cut_off, "lanes": lanes}
 
     sides = [side(cut_off), side([node for node in nodes if node not in cut_off])]

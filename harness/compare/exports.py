@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.compare import rules
+from splitbrain.harness.compare.evidence import load_span_ns
 from splitbrain.harness.compare.findings import NUMERIC
 from splitbrain.harness.compare.measure import staleness_of_reads
 from splitbrain.harness.compare.rules import Certainty, Figure, Finding
@@ -17,7 +18,7 @@ from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.documents.comparison import TargetFigures, Targets
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.answers import client_answers
-from splitbrain.harness.history.faults import Effect, Status, fault_spans, load_end_ns
+from splitbrain.harness.history.faults import Effect, Status, fault_spans
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.plans import stored
@@ -65,7 +66,7 @@ def operations(run: str | os.PathLike[str]) -> pandas.DataFrame:
     workload = make("workloads", plan.workload, concurrency=plan.concurrency)
     stale = staleness_of_reads(Checks(history, workload, Budget())) or {}
     cuts = [fault for fault in fault_spans(history) if fault.has(Effect.CUTS) and fault.status is not Status.SKIPPED]
-    timeline, end_ns = regimes(cuts, plan.node_names), load_end_ns(history)
+    timeline, load = regimes(cuts, plan.node_names), range(*load_span_ns(history))
 
     def row(place: int) -> tuple[object, ...]:
         invocation = bisect_left(indices, answers.index[place])
@@ -85,7 +86,7 @@ def operations(run: str | os.PathLike[str]) -> pandas.DataFrame:
             ended.type.label if ended else None,
             bool(answers.served[place]),
             stale.get(sent.index),
-            sent.time < end_ns,
+            sent.time in load,
             side.value if side in (Side.MAJORITY, Side.MINORITY) else None,
         )
 

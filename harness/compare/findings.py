@@ -96,6 +96,11 @@ class Runs:
         """Whether the target reports its primary."""
         return any(run["primaries"] for run in self.recorded)
 
+    @property
+    def fails_over_quickly(self) -> bool:
+        """Whether another node took over in a cut that did not wait for that."""
+        return any(run["failovers"] and not run["awaits_failover"] for run in self.recorded)
+
     # Whether the runs were a test.
 
     def gap(self, runs: Sequence[RunFigures]) -> str:
@@ -105,8 +110,10 @@ class Runs:
         tests = [run for run in runs if run["is_partitioned"] and not run["gap"]]
         if self.is_led:
             primaries = max(len(run["primaries"] or ()) for run in self.recorded)
-            hit = {node for run in tests for node in run["primaries"] or () if node in run["cut_off"]}
-            is_tested, missing = len(hit) >= primaries, "no cut hit its primary"
+            long = [run for run in tests if run["failovers"] or run["awaits_failover"]]
+            is_tested = len(_primaries_cut_off(long)) >= primaries
+            is_hit = len(_primaries_cut_off(tests)) >= primaries
+            missing = "no cut waited for another node to take over" if is_hit else "no cut hit its primary"
         else:
             spared = [node for node in self.nodes if not any(node in run["cut_off"] for run in tests)]
             is_tested = bool(tests) and not spared
@@ -364,10 +371,15 @@ class Runs:
 
 
 def has_stopped_majority(run: RunFigures) -> bool:
-    """Returns whether the majority served no write during a cut that was long enough for a failover."""
+    """Returns whether the majority served no write, or none of some keys, in a cut long enough for a failover."""
     writes = [counts for kind, counts in run["sides"]["majority"].items() if is_write(kind)]
     is_asked = sum(counts["asked"] for counts in writes) >= ASKED_MIN
-    return is_asked and not run["gap"] and not any(counts["served"] for counts in writes)
+    is_stopped = is_asked and not any(counts["served"] for counts in writes)
+    return not run["gap"] and (is_stopped or bool(run.get("stranded_keys")))
+
+
+def _primaries_cut_off(runs: Sequence[RunFigures]) -> set[str]:
+    return {node for run in runs for node in run["primaries"] or () if node in run["cut_off"]}
 
 
 def conditions(run: RunFigures) -> str:

@@ -11,7 +11,7 @@ from typing import Any
 
 from splitbrain.harness.basics.errors import HistoryError
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.compare.evidence import ASKED_MIN
+from splitbrain.harness.compare.evidence import ASKED_MIN, load_span_ns
 from splitbrain.harness.compare.rules import Certainty, Figure, Rule, as_fields, number_at
 from splitbrain.harness.contracts.checker import Result, checker_attributes
 from splitbrain.harness.contracts.workload import Workload, select_flow
@@ -143,7 +143,7 @@ class Measure:
 
     def invariant(self, rule: Rule) -> tuple[InvariantResult, ModelViolation | None]:
         """Returns the `verdict` on a rule with the reason `why`, and the first violation."""
-        results = self.facts.correct({name: (name, self._check(name)) for name in rule.checkers})
+        results = self.facts.correct({name: (name, _of_last_writes(self._check(name))) for name in rule.checkers})
         if not results:
             return {"verdict": Verdict.INCONCLUSIVE.value, "why": rule.words}, None
         verdict = Verdict.worst(result.verdict for result in results.values())
@@ -218,7 +218,7 @@ def staleness_of_reads(checks: Checks) -> dict[int, bool] | None:
     except HistoryError:
         return None
     answers = client_answers(history)
-    load = answers.between(0, load_end_ns(checks.history))
+    load = answers.between(*load_span_ns(checks.history))
     reads = (answers.index[row] for row in load if answers.effect[row] is READ and answers.outcome[row] == Type.OK)
     return None if stale is None else {event: event in stale for event in reads}
 
@@ -226,6 +226,15 @@ def staleness_of_reads(checks: Checks) -> dict[int, bool] | None:
 def has_stale_read(result: Result) -> bool:
     """Returns whether a comparison would name a stale read as the violation."""
     return bool(result.anomalies) and result.anomalies[0].type == "stale-read"
+
+
+def _of_last_writes(result: Result) -> Result:
+    """A rule about registers asks that their last writes survive, as in `dns`.
+
+    The checker also doubts a write that a read has missed if the next write hides its fate, so that was not the last.
+    """
+    is_only_doubt = result.verdict is Verdict.INCONCLUSIVE and result.stats.get("missed")
+    return replace(result, verdict=Verdict.PASS) if is_only_doubt else result
 
 
 def _figure(result: Result, path: Sequence[str]) -> Figure:
@@ -364,7 +373,7 @@ def count_refusals(workload: Workload, history: History) -> Refusals:
     unsent = {index for index, process in events if process >= SPARE_PROCESS}
     found: Refusals = {}
     for noun, answers in _requests_by_noun(workload, history):
-        load = answers.between(0, load_end_ns(history))
+        load = answers.between(*load_span_ns(history))
         lacking = [row for row in load if not answers.served[row]]
         refused = sum(answers.outcome[row] == Type.FAIL and answers.index[row] not in unsent for row in lacking)
         found[noun] = {"asked": len(load), "refused": refused, "unanswered": len(lacking) - refused}

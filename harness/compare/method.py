@@ -98,6 +98,8 @@ def _extra_runs(entrant: Entrant, runs: Runs) -> Steps[Runs]:
             yield plans.extra_trial(entrant, entrant.written.workload, is_led=runs.is_led)
         if runs.is_suspect or (runs.stance == "CP" and not runs.shown["rule"]["is_invariant"]):
             yield plans.brief_trial(entrant, is_answering=runs.available.holds)
+        if runs.stance == "CP" and not runs.shown["rule"]["is_invariant"] and runs.fails_over_quickly:
+            yield plans.takeover_trial(entrant)
         if not runs.consistent.is_refuted and (workload := plans.loss_workload(entrant.written)):
             yield plans.extra_trial(entrant, workload, is_led=runs.is_led)
 

@@ -180,6 +180,7 @@ def _cuts(contender: Experiment, pace: _Pace) -> Iterator[Trial]:
 def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Trial:
     """Returns one run that cuts off the primary if the target `is_led` by a known one, and then each side in turn.
 
+    The cut of a known primary lasts until a failover.
     An unknown primary stays in office until a cut hits it, so this works on every cluster. Whatever the user's plan
     says, few clients contend for few keys, and the cuts are long enough. Raises `UsageError`.
     """
@@ -192,7 +193,7 @@ def extra_trial(entrant: Entrant, workload: PluginSpec, *, is_led: bool) -> Tria
     plan = _with_few_clients(_in_two_cities(_under_load(plan, pace, usual_recovery_s(contender), kept=())))
     sides = _sides(_resolved(plan)) if is_own or not is_led else []
     victims: Sequence[str | list[str]] = [ONE_PRIMARY, *sides] if is_led else [*sides]
-    held = 0 if has_known_timers(contender) else 1 if is_led else len(sides)
+    held = 1 if is_led else 0 if has_known_timers(contender) else len(sides)
     name = "each side cut off in turn" if sides else "primary cut off"
     return Trial(_cutting(plan, pace, victims, held=held, like=entrant.written), name, cuts_each_node=bool(sides))
 
@@ -204,13 +205,25 @@ def brief_trial(entrant: Entrant, *, is_answering: bool) -> Trial:
     """
     contender = _resolved(_plain(entrant.written))
     cut_s = max(_BRIEF_CUT_S, 2 * contender.layout.longest_round_trip_s)  # a write must finish during the cut
-    calm_s = _Pace.of([contender]).before_s
-    pace = _Pace(calm_s, cut_s, cut_s, _BRIEF_NODE_RATE * len(contender.system.serving))
-    plan = _under_load(contender.plan, pace, usual_recovery_s(contender), kept=())
-    plan = _with_options(plan, _mix(contender.workload, _BRIEF_READS_PER_WRITE), kept=())
+    plan, pace = _with_many_reads(contender, cut_s, cut_s)
     plan = _with_few_clients(plan) if is_answering else _with_spare_clients([plan])[0]
     victims = list(islice(cycle(_sides(contender)), _BRIEF_CUTS))
     return Trial(_cutting(plan, pace, victims, like=entrant.written), "brief cuts", _SHORT)
+
+
+def takeover_trial(entrant: Entrant) -> Trial:
+    """Returns one run of many reads across several failovers. A deposed primary may be stale for only a moment."""
+    contender = _resolved(_plain(entrant.written))
+    cut_s = usual_recovery_s(contender) / 2  # that time allows for several elections
+    plan, pace = _with_many_reads(contender, cut_s, cut_s / 2)
+    [plan] = _with_spare_clients([plan])
+    return Trial(_cutting(plan, pace, [ONE_PRIMARY] * _BRIEF_CUTS, like=entrant.written), "repeated failovers", _SHORT)
+
+
+def _with_many_reads(contender: Experiment, cut_s: float, after_s: float) -> tuple[Plan, _Pace]:
+    pace = _Pace(_Pace.of([contender]).before_s, cut_s, after_s, _BRIEF_NODE_RATE * len(contender.system.serving))
+    plan = _under_load(contender.plan, pace, usual_recovery_s(contender), kept=())
+    return _with_options(plan, _mix(contender.workload, _BRIEF_READS_PER_WRITE), kept=()), pace
 
 
 def _plain(plan: Plan) -> Plan:

@@ -286,6 +286,9 @@ def _refusals(kinds: Kinds, lacking: Kinds, nouns: Mapping[str, str]) -> str:
 
 STALE_READS, LOST = "stale reads", "acknowledged writes lost"
 
+_HIDDEN_BY_A_CUT = "audits that found an account overdrawn"
+"""No side sees what the other spends, so this count falls while the damage grows. Only JSON and CSV have it."""
+
 
 @dataclass(frozen=True, slots=True)
 class Count:
@@ -318,7 +321,7 @@ def turned_away(run: RunFigures) -> dict[str, Count]:
 def damage(run: RunFigures) -> dict[str, Count]:
     """Counts the damage, the worst first. Losses that the workload names are not counted twice."""
     totals, requests = run.get("totals", {}), run.get("requests")
-    own = (words for words in run["figures"] if words != STALE_READS)
+    own = (words for words in run["figures"] if words not in (STALE_READS, _HIDDEN_BY_A_CUT))
     counts = {words: Count(Figure.of(run, "figures", words), totals.get(words), requests) for words in own}
     named_losses = [count.figure.value or 0 for words, count in counts.items() if "lost" in words.split()]
     if not named_losses or (run["lost_writes"] or 0) > sum(named_losses):

@@ -8,7 +8,7 @@ from functools import partial
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.compare import contenders, evidence
 from splitbrain.harness.compare.contenders import latency_caveats
-from splitbrain.harness.compare.evidence import Harmed, Requests
+from splitbrain.harness.compare.evidence import Harmed, Requests, load_span_ns
 from splitbrain.harness.compare.measure import (
     PERIODS,
     Measure,
@@ -21,9 +21,8 @@ from splitbrain.harness.compare.rules import SINGLE_SERVER, Rule, needs_loss_wor
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.documents.comparison import RunFigures
 from splitbrain.harness.history.answers import client_answers
-from splitbrain.harness.history.faults import Status, fault_spans, load_end_ns
+from splitbrain.harness.history.faults import Status, fault_spans
 from splitbrain.harness.history.history import History
-from splitbrain.harness.history.operation import READ, WRITE
 from splitbrain.harness.impact import measuring
 from splitbrain.harness.impact.isolation import reading_to_json
 from splitbrain.harness.plans.experiment import Experiment
@@ -80,6 +79,8 @@ def json_columns(outcome: Outcome) -> RunFigures:
         "primaries": None,
         "picture": None,
         "may_have_diverged": False,
+        "stranded_keys": 0,
+        "awaits_failover": bool(plan.failover_waits),
         "requests": 0,
         "unrestarted": {},
         "outage": "",
@@ -129,13 +130,14 @@ def json_columns(outcome: Outcome) -> RunFigures:
         **_cuts(outcome.history, plan.node_names),
         "faults": sorted({fault.family for fault in faults if fault.applied}),
         "picture": evidence.picture(outcome.history, plan.node_names, _harms(measure, rule)),
-        "requests": len(client_answers(outcome.history).between(0, load_end_ns(outcome.history))),
+        "requests": len(client_answers(outcome.history).between(*load_span_ns(outcome.history))),
         "totals": measure.totals(),
         "writes_became_visible": writes_became_visible(outcome.history),
         "unrestarted": evidence.unrestarted(outcome.experiment, outcome.history),
         "outage": outage,
         **_availability(outcome.experiment, requests),
         "sides": {side: requests.kinds_on_side(side, plan.node_names, has_flows=has_flows) for side in SIDES},
+        "stranded_keys": requests.stranded_keys(plan.node_names),
         "latency_ms": measure.latencies() | {"calm": requests.calm_latency()},
         "latency_ms_by_f": requests.latencies(),
         "regions": requests.by_region(outcome.experiment.layout),
@@ -206,11 +208,11 @@ def _cuts(history: History, nodes: list[str]) -> RunFigures:
 def _harms(measure: Measure, rule: Rule) -> dict[str, Harmed]:
     """Returns the further lanes of the picture."""
     loss, stale = measure.facts.loss, {event for event, is_stale in (measure.staleness or {}).items() if is_stale}
-    excesses = {word: Harmed(events, WRITE) for word, events in measure.excesses(rule).items() if events}
+    excesses = {word: Harmed(events) for word, events in measure.excesses(rule).items() if events}
     return {
         **(excesses or _breaches(measure, rule)),
-        "lost a write": Harmed(loss.events, WRITE, is_exact=loss.is_exact and len(loss.events) == loss.count),
-        "read old data": Harmed(stale, READ),
+        "lost a write": Harmed(loss.events, is_exact=loss.is_exact and len(loss.events) == loss.count),
+        "read old data": Harmed(stale),
     }
 
 

@@ -5,6 +5,7 @@ Every figure is that of one run. `figures_of` words it once, and it links to the
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from math import isclose
 from urllib.parse import quote
 
 from splitbrain.harness.basics.outline import Block, Detail, Link, Outline, Row, Section, Span, Table, Text, Tone
@@ -30,23 +31,32 @@ _TIMES = {
     "convergence_s": "time to converge after the heal",
 }
 
+_SAME_LOAD = 0.05
+"""The loads of real programs differ by a few requests. A run that waited for a failover has many more."""
+
 _LATENCY = "median latency"
 
 _BRIEF_TIMES = (_TIMES["staleness_ms"], _LATENCY)
 """The figures other than counts for which the screen has room if there is only one example."""
 
 _MEANING = (
-    "When a network splits, the servers on one side cannot hear of the changes on the other. A store must then either "
-    "turn the customers of one side away (CP, consistency first), or answer them from what that side knows (AP, "
-    "availability first).",
+    "When a network splits, the servers on one side cannot hear of the changes on the other. A store can then let only "
+    "the side with most of the servers go on, and turn the other side's customers away (CP, consistency first). Or "
+    "each side answers from what it knows, and their changes are merged later (AP, availability first).",
     "Which is better depends on the rule. If it limits something that both sides share, such as money or stock, each "
-    "side can spend it, and no later merge can undo that. If the changes of both sides can be merged, such as posts, "
-    "answering costs only some old data for a while.",
-    "Changes also take time to travel while the network works, so a store that answers at once does some of this "
-    "damage without any split. A split gives it more time, and hides it from both sides until their copies are merged.",
-    "A store is recommended only if it kept the rule in every run, and one of them cut off its primary, the server "
-    "that takes the writes. The labels are measured: CP kept the rule but turned requests away, and AP served at least "
-    "90 % of each kind of request on both sides, and its copies agreed again.",
+    "side can spend it, and no merge can undo that. Other changes do not conflict: a timeline keeps the posts of both "
+    "sides, and only its owner updates a DNS name, so the latest record wins. Answering then costs only some old data.",
+    "Changes take time to travel even while the network works, so a store that answers at once does some of this "
+    "damage without any split. A split gives it much more time to happen.",
+    "Each store ran once without faults, and then again for each part of its servers, which was cut off. One of these "
+    "cuts thus hit its primary, the server that takes the writes, if it has one. A store is recommended only if it "
+    "kept the rule in all those runs. Its label is measured too: CP kept the rule but turned requests away, and AP "
+    "served at least 90 % of each kind of request on both sides, and its copies agreed again.",
+)
+
+_OF_FINDINGS = (
+    "A store's own claims are what it promises, which may be less than the example's rule. The strongest consistency "
+    "model is blank if the example cannot tell the models apart."
 )
 
 
@@ -59,6 +69,7 @@ def outline(document: ComparisonDocument) -> Outline:
     examples = examples_in(document)
     caption, is_alone = document.get("caption", ""), len(examples) == 1
     is_split = any(column["is_partitioned"] for example in examples for column in example["targets"].values())
+    findings: list[Block] = [_finding_table(examples), Row("", Span(_OF_FINDINGS, "quiet"), detail=Detail.PAGE)]
     blocks: list[Block] = [
         Row("", Span(caption, "quiet"), detail=Detail.TEXT),
         Section("", [_cost_table(examples)], Detail.TEXT),
@@ -67,7 +78,7 @@ def outline(document: ComparisonDocument) -> Outline:
         Section("Why the answers differ", [Row("", text) for text in _MEANING if is_split], Detail.PAGE, id="meaning"),
         Section("Which to choose", list(_advice(examples, Detail.PAGE)), id="choice"),
         Section("The costs", [_cost_table(examples)], Detail.PAGE, id="table"),
-        Section("Findings", [_finding_table(examples)], Detail.ALL if is_alone else Detail.MORE, id="kept"),
+        Section("Findings", findings, Detail.ALL if is_alone else Detail.MORE, id="kept"),
         Section("Every run", list(_run_tables(examples)), Detail.MORE, id="runs"),
         Section("Notes", [Row("", note) for note in dict.fromkeys(_notes(examples))], Detail.MORE),
         Section("", [Row("", note) for note in dict.fromkeys(_warnings(examples))]),
@@ -96,7 +107,7 @@ def control_of(column: TargetFigures) -> RunFigures | None:
 
 def figures_of(run: RunFigures) -> dict[str, str]:
     """Returns everything that was measured in a run, in words, by label."""
-    found = {words: count.text for words, count in _counts(run).items() if count.figure.value is not None}
+    found = {words: count.text for words, count in counts_of(run).items() if count.figure.value is not None}
     if violation := run.get("violation"):
         found["violation found"] = violation["type"]
     for side, place in SIDES_IN_WORDS.items():
@@ -128,7 +139,7 @@ def _duration(run: RunFigures, field: str) -> str:
     return Figure.of(run, field).text(lambda number: seconds_in_words(number * unit_s), "none")
 
 
-def _counts(run: RunFigures) -> dict[str, Count]:
+def counts_of(run: RunFigures) -> dict[str, Count]:
     return rules.turned_away(run) | rules.damage(run)
 
 
@@ -162,7 +173,7 @@ def _cost_table(examples: Sequence[Example]) -> Table:
     for example in examples:
         workload = example["workload"]
         for label, column in example["targets"].items():
-            store = f"{label} ({column['stance']})" if column["is_partitioned"] else label
+            store = f"{label} ({column['stance']})" if column["is_partitioned"] or column["outage"] else label
             for cells in _cost_rows(column, common, has_room=len(examples) == 1):
                 rows.append([Span(workload, "strong"), store, *cells])
                 workload = store = ""
@@ -178,7 +189,7 @@ def _cost_rows(column: TargetFigures, common: str, *, has_room: bool) -> Iterato
     control = control_of(column)
     shown = next((run for run in column["runs"] if control and run["run"] == column["run"]), column)
     faulty = None if shown == control else shown
-    before, after = _counts(control) if control else {}, _counts(shown)
+    before, after = counts_of(control) if control else {}, counts_of(shown)
     counted = [words for words in after if any(of[words].figure.value for of in (before, after) if words in of)]
     if not counted:
         yield [advice.NO_COST, "", "", ""]
@@ -187,7 +198,7 @@ def _cost_rows(column: TargetFigures, common: str, *, has_room: bool) -> Iterato
         tones: list[Tone] = [
             "bad" if is_harm and words in of and of[words].figure.value else "" for of in (before, after)
         ]
-        is_alike = control and faulty and control["requests"] == faulty["requests"]
+        is_alike = control and faulty and isclose(control["requests"], faulty["requests"], rel_tol=_SAME_LOAD)
         added = _difference(before.get(words), after[words]) if is_alike else ""
         yield [words, _cell(control, words, tones[0]), _cell(faulty, words, tones[1]), added]
     for words, text in (figures_of(shown) | figures_of(control) if control and has_room else {}).items():

@@ -119,7 +119,7 @@ class Damage(Harm):
 
 
 class Lane(TypedDict):
-    """The requests of one side that had one outcome, `among` those that could have had it."""
+    """The requests of one side that had one outcome, `among` all requests of that side."""
 
     count: int
     among: int
@@ -191,6 +191,10 @@ class RunFigures(Harm, total=False):
     invariant: InvariantResult | None
     converged: bool | None
     """Whether all nodes agreed at the end."""
+    stranded_keys: int
+    """The keys of which the majority served no write during a cut, although it served others."""
+    awaits_failover: bool
+    """Whether a cut lasted until another node had taken over, or until the time to recover was over."""
     may_have_diverged: bool
     """Whether the final reads differed, under a workload that cannot check convergence."""
     writes_became_visible: bool | None

@@ -26,7 +26,7 @@ def test_the_page_opens_with_each_store_s_half_of_the_trade_off() -> None:
     ]
     assert lanes == [
         [("served", "3 of 15"), ("turned away", "12 of 15"), ("served", "14 of 14")],
-        [("served", "27 of 27"), ("read old data", "12 of 13"), ("served", "14 of 14")],
+        [("served", "27 of 27"), ("read old data", "12 of 27"), ("served", "14 of 14")],
     ]
 
 

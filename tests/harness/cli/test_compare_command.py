@@ -39,7 +39,7 @@ def test_every_store_is_measured_in_every_cell(splitbrain: Splitbrain, tmp_path:
     assert next(iter(found)) in ("primary-backup", "quorum", "raft", "paxos"), "the most consistent stand first"
     assert all(f"| {name} (" in (tmp_path / "table.md").read_text() for name in found)
     page = (tmp_path / compared["report"]).read_text()
-    assert "When the network split, " in page and "kept answering" in page
+    assert "during a split" in page and "always answered" in page
 
 
 @pytest.mark.long

@@ -96,6 +96,24 @@ def test_a_read_that_goes_back_only_as_a_cut_begins_is_found(splitbrain: Splitbr
     assert (example["chosen"], example["kept"]["sloppy-quorum"]["status"]) == ([], "refuted")
 
 
+def test_a_shard_without_a_replica_counts_even_if_the_other_shards_work(splitbrain: Splitbrain) -> None:
+    words = ("--workload", "checkout", "--nodes", "3", "--seed", "2")
+    [example] = splitbrain.json("compare", "raft", "sharded", *words)["examples"]
+    assert all(run["stranded_keys"] for run in example["targets"]["sharded"]["runs"])
+    assert example["chosen"] == ["raft"]
+
+
+def test_a_failover_that_outlasts_the_cuts_is_awaited(splitbrain: Splitbrain) -> None:
+    words = ("async-replica:lease_ms=10000", "--workload", "checkout", "--nodes", "3", "--seed", "1")
+    [example] = splitbrain.json("compare", *words)["examples"]
+    assert [finding["status"] for finding in example["kept"].values()] == ["refuted"]
+
+
+def test_a_deposed_primary_that_is_stale_for_a_moment_is_found(splitbrain: Splitbrain) -> None:
+    [example] = splitbrain.json("compare", "raft:bug=stale-leader-reads", "--seed", "1")["examples"]
+    assert [finding["status"] for finding in example["kept"].values()] == ["refuted"]
+
+
 def test_a_store_need_not_claim_the_rule_to_be_recommended(splitbrain: Splitbrain) -> None:
     words = ("--workload", "dns", "--expect", "converges", "--nodes", "3", "--seed", "1")
     assert splitbrain.json("compare", "crdt", *words)["examples"][0]["chosen"] == ["crdt"]
@@ -117,7 +135,7 @@ UNSUITABLE = {
 }
 """The examples for which each design must not be recommended."""
 
-WITHOUT_FAILOVER = {"cache", "sync-replicas"}
+WITHOUT_FAILOVER = {"cache", "sharded", "sync-replicas"}
 
 
 def advice_of(splitbrain: Splitbrain, store: str, workloads: list[str], seed: int) -> dict[str, str]:

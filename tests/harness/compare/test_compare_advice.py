@@ -51,7 +51,7 @@ def run(cut: str = "", *, fails_over: bool = True, is_stale: bool = False) -> Ru
 
 
 def target(cuts: Sequence[str] = NODES, primary: str | None = None, control: Run | None = None, **kind: bool) -> Any:
-    known = {"primaries": primary and [primary]}
+    known = {"primaries": primary and [primary], "failovers": primary and 1}
     runs = Runs([(control or run()) | known], [run(cut, **kind) | known for cut in cuts], nodes=NODES)
     return runs.to_json("store")
 
@@ -145,7 +145,9 @@ def test_a_rule_that_survives_losses_needs_a_run_that_shows_them(lost: int | Non
     rule = {"name": "invariant", "words": "no money is made", "is_invariant": True, "hides_losses": True}
     bank = {"workload": "bank", "rule": rule, "invariant": {"verdict": "pass", "why": ""}, "primaries": ["n1"]}
     extra = [] if lost is None else [run("n1") | {"workload": "set", "lost_writes": lost, "primaries": ["n1"]}]
-    assert Runs([run() | bank], [run("n1") | bank], extra).consistent.status == status
+    took_over = {"failovers": 1}
+    runs = Runs([run() | bank], [run("n1") | bank | took_over], [one | took_over for one in extra])
+    assert runs.consistent.status == status
 
 
 def test_the_table_sets_the_cut_against_the_control_and_every_count_has_its_total() -> None:

@@ -99,9 +99,8 @@ def test_a_partition_without_evidence_is_pointed_out() -> None:
 def test_a_request_that_found_no_client_was_unanswered_and_not_refused() -> None:
     script = Script().phase("load", 0).phase("heal", 30).op(1, type=FAIL, f="order").op(2, type=INFO, f="order")
     script.op(3, type=FAIL, f="order", error=UNSERVED, took=0, process=SPARE_PROCESS)
-    assert measure.count_refusals(Checkout(), script.history()) == {
-        "orders": {"asked": 3, "refused": 1, "unanswered": 2}
-    }
+    counted = measure.count_refusals(Checkout(), script.history())
+    assert counted["orders"] == {"asked": 3, "refused": 1, "unanswered": 2}
 
 
 @pytest.mark.parametrize(

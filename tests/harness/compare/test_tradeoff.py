@@ -9,6 +9,7 @@ from splitbrain.harness.compare import measure
 from splitbrain.harness.compare.runs import json_columns
 from splitbrain.harness.contracts.checker import checker_attributes
 from splitbrain.harness.documents.run_directory import RunFolder
+from splitbrain.harness.history.events import PROBING
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.plans.plan import Plan
@@ -27,11 +28,15 @@ def test_what_was_not_served_of_the_load_is_counted() -> None:
         script.op(at, f="order", type=kind)
     script.op(4, f="order", type=FAIL, error={"current": 3}).op(5, f="order")
     script.op(6, type=FAIL).phase("heal", 10).op(11, f="order", type=FAIL)
-    counted = {"orders": {"asked": 5, "refused": 1, "unanswered": 2}}
+    script.op(0.5, f="order", type=FAIL, process=PROBING[0])
+    counted = {
+        "orders": {"asked": 5, "refused": 1, "unanswered": 2},
+        "stock checks": {"asked": 1, "refused": 1, "unanswered": 0},
+    }
     assert measure.count_refusals(Checkout(), script.history()) == counted, "sold out is an answer"
     assert measure.count_refusals(Register(), script.history()) == {
         "writes": counted["orders"],
-        "reads": {"asked": 1, "refused": 1, "unanswered": 0},
+        "reads": counted["stock checks"],
     }
 
 
@@ -42,6 +47,7 @@ def test_the_same_operation_is_something_else_in_another_flow() -> None:
         "pages": {"asked": 2, "refused": 1, "unanswered": 0},
         "updates": {"asked": 0, "refused": 0, "unanswered": 0},
         "orders": {"asked": 1, "refused": 0, "unanswered": 0},
+        "stock checks": {"asked": 1, "refused": 1, "unanswered": 0},
     }
 
 

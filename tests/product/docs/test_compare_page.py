@@ -39,7 +39,7 @@ def test_ten_lines_of_pandas_recompute_the_demo(
         assert "\n".join(line.rstrip() for line in screen[:-1]) in (ROOT / page).read_text()
 
     script = PAGE.files["recompute.py"]
-    assert len(script.strip().splitlines()[2:]) == 10, "besides the name of the file, and the imports"
+    assert len(script.strip().splitlines()[1:]) == 10
     (tmp_path / "recompute.py").write_text(script)
     monkeypatch.chdir(tmp_path)
     frames: list[object] = []
