@@ -5,7 +5,7 @@
 - No node has served a kind of operation from the last heal until after the bound, in `PROBES_MIN` attempts.
 - The run has recorded a shortfall that outlasted the bound (`harness.verdicts.recovery`).
 
-A clock that was set back is no excuse. A rate limit is no violation, because the run's own requests may have hit it.
+A control run may then clear the faults (`harness.running.control`). A clock that was set back is no excuse.
 Nothing has to work after files were corrupted, or after a fault that the claim does not cover. A removed member
 does not have to answer.
 
@@ -34,23 +34,20 @@ from splitbrain.harness.history.events import COMMAND, PROBE, PROBES_MIN, RECOVE
 from splitbrain.harness.history.faults import FaultSpan, phase_marks
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.verdicts import recovery
-from splitbrain.harness.verdicts.attempts import PATIENCE_NS, is_rate_limit
+from splitbrain.harness.verdicts.attempts import PATIENCE_NS
 from splitbrain.harness.verdicts.coverage import CountsTrueRefusals, true_refusals
 from splitbrain.harness.verdicts.recovery import Shortfall
 
 if TYPE_CHECKING:
     from splitbrain.harness.history.history import History
 
-_UNJUDGED = "it is unknown whether the data justify that: give the workload a probe, or the method `effect_of`"
-
 
 class _Findings(NamedTuple):
-    """`delays` prevent a pass, and `rate_limits` a violation. The verdict is `otherwise` if nothing was found."""
+    """`delays` prevent a pass. The verdict is `otherwise` if nothing was found."""
 
     works_after_s: Mapping[str, float]
     anomalies: Sequence[Anomaly]
     delays: Sequence[str]
-    rate_limits: Sequence[str]
     otherwise: Verdict
     why: str
 
@@ -108,7 +105,7 @@ class WorksAgain(CountsTrueRefusals):
         if excuse := excusing_fault(faults, self._faults):
             verdict, why = excused(f"{problems[0]}, as allowed after {excuse.id}", faults, self._faults)
             return Result(verdict, WORKS_AGAIN, (), stats, why)
-        unproven = [*_unproven(history, faults, answers), *found.rate_limits]
+        unproven = _unproven(history, faults, answers)
         if found.anomalies and not unproven:
             return Result(Verdict.FAIL, WORKS_AGAIN, found.anomalies, stats, problems[0])
         return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *problems][0])
@@ -116,7 +113,7 @@ class WorksAgain(CountsTrueRefusals):
     def _of_commands(self, history: History, healed_ns: int, settle_ns: int) -> _Findings:
         judged = commands_again.judged(history, healed_ns, settle_ns, self._within_s)
         why = f"{', '.join(judged.works_after_s)} succeeded after the faults"
-        return _Findings(judged.works_after_s, judged.anomalies, judged.doubts, (), Verdict.PASS, why)
+        return _Findings(judged.works_after_s, judged.anomalies, judged.doubts, Verdict.PASS, why)
 
     def _of_operations(self, history: History, answers: Answers, healed_ns: int) -> _Findings:
         kinds = sorted({answers.fs[f] for f in set(compress(answers.f, answers.served))})
@@ -129,13 +126,12 @@ class WorksAgain(CountsTrueRefusals):
         since = "the last heal" if has_faults else "the load"
         anomalies = anomalies or list(self._overdue(shortfalls, since_heal, healed_ns, since))
         delays = [*self._long(shortfalls.values()), *self._late(kinds, works_after_s)]
-        delays += [f"{refusal}; {_UNJUDGED}" for refusal in compared.unjudged]
         verdict, why = Verdict.PASS, f"{', '.join(kinds)} worked again after the faults"
         why = "; ".join(filter(None, [why, compared.key_limit]))
         if never := sorted(set(answers.fs) - set(kinds)):
             verdict = Verdict.INCONCLUSIVE
             why = f"{' and '.join(never)} never worked: raise `time`, or check that the client matches the system"
-        return _Findings(works_after_s, anomalies, delays, _rate_limits(history, anomalies), verdict, why)
+        return _Findings(works_after_s, anomalies, delays, verdict, why)
 
     def _late(self, kinds: Sequence[str], works_after_s: Mapping[str, float]) -> Iterator[str]:
         """Describes the kinds of operation that were not seen to work within the bound."""
@@ -167,7 +163,7 @@ class WorksAgain(CountsTrueRefusals):
             own = [one for one in attempts if one.f == shortfall.f and one.node in shortfall.nodes]
             failed = [one for one in own if not one.is_served and one.event < event]
             is_unbroken = self._is_overdue(list(takewhile(lambda one: not one.is_served, own)))
-            if shortfall.has_worked and after_s >= self._within_s and (is_unbroken or not shortfall.has_ended):
+            if after_s >= self._within_s and (is_unbroken or not shortfall.has_ended):
                 message = f"{shortfall}, {after_s:.0f} s after {since}; required: within {self._within_s:g} s"
                 events = tuple(one.event for one in (*failed[:1], *failed[1:][-1:])) or (event,)
                 if shortfall.is_timeout:
@@ -227,15 +223,6 @@ def _unproven(history: History, faults: Sequence[FaultSpan], answers: Answers) -
     """Returns the reasons why failed attempts may not be the system's fault."""
     reasons = [f"{fault.id} was never healed" for fault in faults if fault.healed_at_ns is None]
     return reasons + [f"{node} is not running" for node in down_at_the_end(history, faults, answers)]
-
-
-def _rate_limits(history: History, anomalies: Sequence[Anomaly]) -> list[str]:
-    """Returns a reason if the last error of each anomaly is that of a rate limit."""
-    last_events = (history[bisect_left(history.column("index"), anomaly.ops[-1])] for anomaly in anomalies)
-    errors = (event.error if (event.process or 0) >= 0 else event.value.get("error") for event in last_events)
-    if anomalies and all(map(is_rate_limit, errors)):
-        return [f"{anomalies[0].message}; the run's own requests may have used up a rate limit: lower `rate` or `keys`"]
-    return []
 
 
 def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_Attempt]:

@@ -120,6 +120,11 @@ class RunFolder:
         return self.path / "simulation.json"
 
     @property
+    def control(self) -> Path:
+        """The figures of the control run, if the verdict on recovery has needed one."""
+        return self.path / "control.json"
+
+    @property
     def inputs(self) -> Path:
         """The file that records the simulator version, the machine, and the files that the run used."""
         return self.path / "inputs.json"

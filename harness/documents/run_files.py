@@ -152,6 +152,14 @@ class ControlDocument(TypedDict):
     """The features that were refused in that run."""
 
 
+class ComparedShortfall(TypedDict):
+    """An entry of control.json: what the same load without faults shows of the shortfall in a marker."""
+
+    event: int
+    figure: str
+    is_shown: bool
+
+
 class DeathDocument(TypedDict):
     """A process that failed just after the simulator had refused it a feature."""
 

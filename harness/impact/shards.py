@@ -566,7 +566,7 @@ class Refusals:
 
     def _meaning(self, write: Write, error: object) -> bool | None:
         has_status = isinstance(error, Mapping) and error.get("status") in attempts.CONFLICTS
-        if has_status or attempts.is_declared_contention(error) or attempts.is_described_contention(error):
+        if has_status or attempts.is_contention(error):
             return True
         place = bisect_left(client_answers(self._history).index, write.event)
         replies = [attempt.reply for attempt in attempts.of_rows(self._history, [place])]

@@ -1,252 +1,129 @@
-"""Continues the load until each error that began with the faults has ended.
+"""Continues the load until it is served as well as before the faults (`harness.verdicts.comparison`)."""
 
-The rule for a pass (`harness.verdicts`) decides which errors those are.
-"""
-
-from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from itertools import pairwise
 
-from splitbrain.harness.contracts.workload import Workload, probed
-from splitbrain.harness.generators import Answer, Context, Generator, Pending
-from splitbrain.harness.generators.protocol import NOTHING, PENDING, Liftable, lift, node
-from splitbrain.harness.history.answers import client_answers, is_refused_cas
-from splitbrain.harness.history.events import PROBING
-from splitbrain.harness.history.faults import load_end_ns
-from splitbrain.harness.history.history import History
+from splitbrain.harness.generators import Answer, Context, Generator
+from splitbrain.harness.generators.protocol import NOTHING, Liftable, lift, node
+from splitbrain.harness.history.answers import is_refused_cas
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.recovery.clients import Replies, Wait
-from splitbrain.harness.verdicts import attempts
-from splitbrain.harness.verdicts.attempts import Attempt, Reply, function_of
-from splitbrain.harness.verdicts.coverage import true_refusals
-from splitbrain.harness.verdicts.failovers import removed_nodes
-from splitbrain.harness.verdicts.load_errors import Conditions, OpenError, Request, open_errors
-from splitbrain.harness.verdicts.recovery import Shortfall, injected_faults
+from splitbrain.harness.verdicts.attempts import Attempt, function_of
+from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad, Request
+from splitbrain.harness.verdicts.recovery import Shortfall
 
-_WINDOW_MIN, _WINDOW_SHARE = 50, 0.02
-"""The requests without an error that show its end: 50 miss an error of one in ten once in 200 runs."""
+SAMPLE_MIN = 50
+"""The fewest requests that show a recovery. They miss an error of one in ten once in 200 runs."""
 
-_SAMPLE_MAX = 2000
-"""The latest requests before and after the faults that are compared. More would only cost time."""
+_GAPS = 5
+"""A sample is this many times as long as the longest gap between failures, which may be rare or come in spells."""
 
-_STUCK_NS, _STUCK_SHARE = 5_000_000_000, 0.8
-"""An error is stuck if it spans this share of the load's last seconds without faults. Elections are shorter."""
-
-_HUNG_FACTOR = 2
-"""A request that is in flight at the first fault had already failed if it has taken this many times the slowest."""
-
-_PAUSE_NS = 200_000_000
-"""The pause of the load after a refusal that goes on. At the full rate, waiting for a slow system would cost much."""
-
-_GRACE_S = 30.0
-"""The time beyond the wait in which an error must recur or be seen to end."""
-
-_CHECK_EVERY = 10
-"""The requests between two comparisons, each of which reads the whole sample."""
-
-_UNTRIED_GAPS = 10
-"""The run stops waiting for a kind of operation that the workload has not drawn in this many of its mean gaps."""
-
-
-class LoadSoFar:
-    """The requests of the load in a history, as far as they are compared."""
-
-    def __init__(self, history: History, workload: Workload) -> None:
-        self._history = history
-        self._workload = workload
-        self._answers = client_answers(history)
-        self._faults = injected_faults(history)
-        self._end_ns = load_end_ns(history)
-        self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
-        self._removed = removed_nodes(history)
-        ledger = workload._ledger_of_conditions()
-        followed = ledger.conditional if ledger else ()
-        self._conditions = Conditions(
-            attempts.unconditional_functions(history), followed, has_probe=bool(probed(workload))
-        )
-        self._counts = Counter(self._answers.f)
-        usual = max(_WINDOW_MIN, round(_WINDOW_SHARE * len(self._answers)))
-        self.window = min(usual, len(self._answers.between(0, self._first_fault_ns)))
-
-    @cached_property
-    def before(self) -> list[Request]:
-        """The requests that ended before the first fault, and those that were already hanging."""
-        sent = self._requests(self._answers.between(0, self._first_fault_ns))
-        ended = [request for request in sent if request.attempt.completed_ns < self._first_fault_ns]
-        served = (request.attempt for request in ended if not request.error)
-        slowest_ns = max((attempt.completed_ns - attempt.invoked_ns for attempt in served), default=0)
-        hung_since_ns = self._first_fault_ns - _HUNG_FACTOR * slowest_ns
-        hung = (one for one in sent[len(ended) :] if one.error and one.attempt.invoked_ns < hung_since_ns)
-        return [*ended, *hung]
-
-    def since(self, start_ns: int, end_ns: int) -> list[Request]:
-        return self._requests(self._answers.between(start_ns, end_ns))
-
-    def stuck_requests(self) -> list[Request]:
-        """Returns the load's last requests without a fault if an error has lasted through them, and otherwise none."""
-        rows: list[int] = []
-        missing_ns = _STUCK_NS
-        for start_ns, end_ns in reversed(list(attempts.calm_periods(self._faults, self._end_ns))):
-            if missing_ns > 0 and start_ns > self._first_fault_ns and self._faults:
-                rows[:0] = self._answers.between(max(start_ns, end_ns - missing_ns), end_ns)
-                missing_ns -= end_ns - start_ns
-        if missing_ns > 0 or all(self._answers.served[row] for row in rows):
-            return []
-        requests = self._requests(rows)
-        errors = (error for error in self.open_errors(requests) if not error.is_unjudged)
-        return requests if any(error.may_be_outage and _is_stuck(error) for error in errors) else []
-
-    def open_errors(self, requests: Sequence[Request], quiet: int = 0, *, blames_load: bool = True) -> list[OpenError]:
-        """Returns the errors of later requests that have not ended."""
-        if not (self.window and any(request.error or request.is_unjudged for request in requests)):
-            return []
-        return list(open_errors(self.before, requests, self.window, quiet, blames_load=blames_load))
-
-    def quiet_needed(self, healed_ns: int, end_ns: int) -> int:
-        """Returns the requests that must be free of errors, if one has returned after quiet spells since the heal."""
-        errors = self.open_errors(self.since(healed_ns, end_ns))
-        return max((error.quiet for error in errors if error.may_be_outage), default=0)
-
-    def request_of(self, attempt: Attempt, *, is_justified: bool) -> list[Request]:
-        """Returns an attempt as a request, or nothing if its node is no longer a member."""
-        is_member = attempt.node not in self._removed
-        return [self._conditions.request_of(attempt, is_justified=is_justified)] if is_member else []
-
-    def mean_gap(self, f: str) -> float:
-        return len(self._answers) / self._counts[self._answers.fs.index(f)]
-
-    def _requests(self, rows: Sequence[int]) -> list[Request]:
-        """Returns the latest of these rows, in the order of their ends and without the probes."""
-        processes, events = self._history.column("process"), self._answers.index
-        requests = []
-        for row in (row for row in rows[-_SAMPLE_MAX:] if processes[events[row]] not in PROBING):
-            for attempt in attempts.of_rows(self._history, [row]):
-                is_justified = attempt.reply is Reply.DECLINED and events[row] in self._true_refusals
-                requests += self.request_of(attempt, is_justified=is_justified)
-        return sorted(requests, key=lambda request: request.attempt.completed_ns)
-
-    @cached_property
-    def _true_refusals(self) -> Collection[int]:
-        return true_refusals(self._history, self._workload)
-
-
-def _is_stuck(error: OpenError) -> bool:
-    failed = {id(failure) for failure in error.failures}
-    places = [place for place, request in enumerate(error.now) if id(request.attempt) in failed]
-    return places[-1] - places[0] >= _STUCK_SHARE * (len(error.now) - 1)
-
-
-def _latest(errors: Iterable[OpenError]) -> OpenError | None:
-    return max(errors, key=lambda error: error.failures[-1].invoked_ns, default=None)
+_CLEAR_COUNT, _CLEAR_NS = 30, 10_000_000_000
+"""The last sample may end with this many bad requests, once it is too long to fit into an election or a snapshot."""
 
 
 class Continuation:
     """Follows a load that goes on, and says when it may end.
 
-    It may end once no error may be an outage and each of the `awaited` functions was served, or when `wait` is over.
-    `requests` are those that it starts from. It takes at least `fewest`, and as many after a new error.
+    It may end once its latest requests have no shortfall, and it has taken the `fewest`. Until the end of `wait`, a
+    shortfall only means that the system is not back yet. A last sample then begins afresh, and may take as long again.
+
+    `requests` are those since the heal. `awaited` has the functions to be served, and the requests to wait for each.
     """
 
     def __init__(
-        self, load: LoadSoFar, wait: Wait, requests: Iterable[Request], fewest: int, awaited: Collection[str] = ()
+        self,
+        load: RecordedLoad,
+        wait: Wait,
+        removed: Collection[str],
+        requests: Sequence[Request] = (),
+        fewest: int = SAMPLE_MIN,
+        awaited: Mapping[str, float] | None = None,
     ) -> None:
-        self.wait = wait
-        self.taken = self.resumes_ns = 0
-        self.errors: list[OpenError] = []
+        self.taken = 0
+        self.is_over = False
         self._load = load
-        self._requests = list(requests)
+        self._wait = wait
+        self._removed = removed
+        self._requests = [request for request in requests if request.attempt.node not in removed]
         self._fewest = fewest
-        self._untried = dict.fromkeys(awaited, 0)
-        self._unchecked = self._last_failure_ns = 0
-        self._suspect: OpenError | None = None
-        self._outage: OpenError | None = None
-        self._latest_outage: OpenError | None = None
-        self._first_failure_ns: int | None = None
+        self._awaited = dict(awaited or {})
+        self._size = SAMPLE_MIN
+        self._is_last = False
+        self._next_check = 0
+        self._shortfalls: dict[tuple[str, int], Shortfall] = {}
         self.check()
 
-    @property
-    def is_over(self) -> bool:
-        is_waiting = self.taken < self._fewest or self._untried or self._suspect
-        if not is_waiting:
-            return True
-        end_ns = self.wait.end_ns
-        if self._suspect and self._last_failure_ns < end_ns:  # the error may have just ended, which takes time to see
-            end_ns += round(_GRACE_S * 1e9)
-        return self.wait.journal.now() >= end_ns
-
-    @property
-    def has_new_conflicts(self) -> bool:
-        """Whether an error has grown, and is no outage only because other requests were in flight."""
-        errors = [] if self._suspect else self._load.open_errors(self._requests, blames_load=False)
-        return any(error.may_be_outage for error in errors)
-
     def take(self, attempt: Attempt, is_served: bool) -> None:
-        f = function_of(attempt.kind)
-        self._await_functions(f, is_served=is_served)
+        """The requests that are still in flight when the load ends are too few to change the result."""
+        if self.is_over:
+            return
         self.taken += 1
-        self._requests += self._load.request_of(attempt, is_justified=is_served)
-        if not is_served and (f in self._untried or self._is_suspected(attempt)):
-            self._last_failure_ns = attempt.invoked_ns
-            self.resumes_ns = attempt.completed_ns + (0 if attempt.has_hung else _PAUSE_NS)
-        self._unchecked += 1
-        if self._unchecked >= _CHECK_EVERY:
+        if attempt.node not in self._removed:
+            self._requests.append(self._load.request_of(attempt, is_justified=is_served))
+        if is_served:
+            self._awaited.pop(function_of(attempt.kind), None)
+        if self.taken >= self._next_check or self._wait.left_s <= (-self._wait.allowed_s if self._is_last else 0):
             self.check()
 
     def check(self) -> None:
-        del self._requests[:-_SAMPLE_MAX]
-        self._unchecked = 0
-        self.errors = self._load.open_errors(self._requests, self._fewest)
-        self._suspect = _latest(error for error in self.errors if error.may_be_outage)
-        self._outage = _latest(error for error in self.errors if error.is_outage)
-        if outage := self._outage:
-            self._latest_outage = outage
-            self._first_failure_ns = self._first_failure_ns or outage.failures[0].invoked_ns
+        """Compares the latest sample. That reads all of it, so the next check waits until a tenth is new."""
+        if not self._is_last:
+            self._size = _sample_size(self._requests)
+        sample = self._requests if self._is_last else self._requests[-self._size :]
+        found = {(one.kind, one.slow_ns): one for one in self._load.shortfalls(sample)}
+        self._note(found)
+        self._next_check = self.taken + max(len(sample), SAMPLE_MIN) // 10
+        if self._is_last:
+            is_decided = any(map(_is_clear, found.values())) if found else len(sample) >= self._size
+            self.is_over = is_decided or len(sample) >= SAMPLE_MAX * _GAPS or self._wait.left_s <= -self._wait.allowed_s
+        elif self._wait.left_s <= 0 and found:
+            self._is_last, self._requests, self.is_over = True, [], False
+        else:
+            is_awaiting = self.taken < max([self._fewest, *self._awaited.values()])
+            self.is_over = not found and not (is_awaiting and self._wait.left_s > 0)
 
-    def shortfall(self) -> Shortfall | None:
-        """Returns the last error that was an outage, whether or not it has ended."""
-        if self._latest_outage is None:
-            return None
-        found = self._latest_outage.shortfall()
-        is_past_grace = self.wait.left_s <= -_GRACE_S
-        has_ended = not self._outage or (is_past_grace and found.at_ns < self.wait.end_ns)
-        return found._replace(since_ns=self._first_failure_ns or found.since_ns, has_ended=has_ended)
+    def shortfalls(self) -> list[Shortfall]:
+        """Returns the latest state of each shortfall, whether or not it has ended."""
+        return list(self._shortfalls.values())
 
-    def _is_suspected(self, failure: Attempt) -> bool:
-        last = self._suspect.failures if self._suspect else ()
-        return any((other.kind, other.node) == (failure.kind, failure.node) for other in last[-_CHECK_EVERY:])
+    def _note(self, found: Mapping[tuple[str, int], Shortfall]) -> None:
+        for subject, earlier in self._shortfalls.items():
+            self._shortfalls[subject] = earlier._replace(has_ended=True)
+        for subject, latest in found.items():
+            self._shortfalls[subject] = latest._replace(since_ns=self._shortfalls.get(subject, latest).since_ns)
 
-    def _await_functions(self, f: str, *, is_served: bool) -> None:
-        for awaited in list(self._untried):
-            self._untried[awaited] = 0 if awaited == f else self._untried[awaited] + 1
-            limit = max(_UNTRIED_GAPS * self._load.mean_gap(awaited), _WINDOW_MIN)
-            if (awaited == f and is_served) or self._untried[awaited] > limit:
-                del self._untried[awaited]
+
+def _sample_size(requests: Sequence[Request]) -> int:
+    """A sample also has a third of all requests, so that a long shortfall does not end with one lucky stretch."""
+    latest = requests[-SAMPLE_MAX:]
+    places = [0, *(place for place, request in enumerate(latest) if request.has_failed)]
+    gap = max((later - earlier for earlier, later in pairwise(places)), default=0)
+    return min(max(SAMPLE_MIN, _GAPS * gap, len(requests) // 3), SAMPLE_MAX)
+
+
+def _is_clear(shortfall: Shortfall) -> bool:
+    serving = [bad for bad, total in shortfall.counts.values() if bad < total]
+    bad = sum(serving) or sum(bad for bad, _ in shortfall.counts.values())  # a standby's refusals show nothing
+    return bad >= _CLEAR_COUNT and shortfall.lasted_ns >= _CLEAR_NS
 
 
 @node
 class Continued(Generator):
-    """A generator that runs `load` until its `continuation` is over. Whoever records the events must report them.
-
-    If it `is_serial`, it sends one request at a time.
-    """
+    """A generator that runs `load` until its `continuation` is over. Whoever records the events must report them."""
 
     continuation: Continuation
-    is_serial: bool
     load: Generator
 
     def op(self, ctx: Context) -> Answer:
         if self.continuation.is_over:
             return None, None
-        if ctx.time < self.continuation.resumes_ns:
-            return Pending(self.continuation.resumes_ns), self
-        if self.is_serial and ctx.free != ctx.threads:
-            return PENDING, self
         op, load = self.load.op(ctx)
-        return op, None if load is None else Continued(self.continuation, self.is_serial, load)
+        return op, None if load is None else Continued(self.continuation, load)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        return Continued(self.continuation, self.is_serial, self.load.update(ctx, event))
+        return Continued(self.continuation, self.load.update(ctx, event))
 
 
 @node

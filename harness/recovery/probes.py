@@ -1,8 +1,8 @@
 """The steps of a run that measure whether the system recovers.
 
 1. Before the load, `Baseline` counts the nodes that serve the workload's probe.
-2. After the last heal, the load goes on if an error is stuck, because an idle system may recover.
-3. After all other checks, `Counting` repeats the probe, and then the load goes on until its errors have ended.
+2. After the last heal, the load goes on if it has ended in a shortfall, because an idle system may recover.
+3. After all other checks, `Counting` repeats the probe, and then the load goes on until it has no shortfall.
 
 The operations of the last step are markers, so no checker of data sees them. They come last, because a write could
 hide a loss from the final reads.
@@ -42,11 +42,11 @@ from splitbrain.harness.interpreter.scheduler import OperationRecorder
 from splitbrain.harness.plans.experiment import Experiment, patience_s
 from splitbrain.harness.recovery.clients import Clients, ProbeLog, Replies, Wait
 from splitbrain.harness.recovery.continued_load import (
+    SAMPLE_MIN,
     Continuation,
     Continued,
     Deferred,
     Load,
-    LoadSoFar,
     Remembering,
     Reporting,
     UntilServed,
@@ -54,9 +54,10 @@ from splitbrain.harness.recovery.continued_load import (
 from splitbrain.harness.recovery.serving_nodes import Baseline, Counting
 from splitbrain.harness.verdicts import recovery, rule
 from splitbrain.harness.verdicts.attempts import TXN
+from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad
 from splitbrain.harness.verdicts.coverage import coverage
+from splitbrain.harness.verdicts.failovers import removed_nodes
 from splitbrain.harness.verdicts.judge import PROBES
-from splitbrain.harness.verdicts.load_errors import OpenError
 
 _Step = Callable[[], Coroutine[Any, Any, None]]
 
@@ -75,14 +76,14 @@ _SHORT_LOAD = 5000
 _OVERTIME_S = 300.0
 """The time that a step gets beyond its waits, for the timeouts of its requests."""
 
-_WAITS_MAX = 4
-"""The last step may wait three times for the probes, and once for the load."""
+_WAITS_MAX = 5
+"""The last step may wait three times for the probes, and twice for the load."""
 
 _RECOVERIES = 10
 """Without a bound, a plan with a `patience` of 0 allows this multiple of the target's recovery time, or a minute."""
 
-_FAILURES_REPORTED = 3
-"""A pass quotes an error that it could not compare if it occurred this often after the probes."""
+_UNTRIED_GAPS = 10
+"""The run stops waiting for a kind of operation that the workload has not drawn in this many of its mean gaps."""
 
 _START_POLL_NS = 1_000_000
 """The load begins at most this long after the first probes, so that its faults keep their times as far as possible."""
@@ -135,7 +136,7 @@ class Probes:
         self._running: asyncio.Task[None] | None = None
         self._next_step: _Step | None = None
         self._has_baseline = False
-        self._stuck: Continuation | None = None
+        self._under_load: Continuation | None = None
 
     def after_baseline(self, load: Generator, recorder: OperationRecorder) -> Generator:
         """Returns a generator that measures the baseline, and then runs `load` with its faults."""
@@ -165,31 +166,35 @@ class Probes:
     def after_heal(self) -> list[Generator]:
         """Returns the phases that continue the load, as ordinary operations, for evidence that probes cannot give.
 
-        That is a success within a bound that passes before the probes can begin, the end of a collapse or of an error
-        under load, and the first success of a rare kind of operation.
+        That is a success within a bound that passes before the probes can begin, the end of a shortfall under load,
+        and the first success of a rare kind of operation.
         """
         if not self._is_active:
             return []
-        plan = self._experiment.plan
-        probes_begin_s = max(plan.settle, patience_s(self._experiment)) + PROBE_TIMEOUT_S
+        patience = patience_s(self._experiment)
+        probes_begin_s = max(self._experiment.plan.settle, patience) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
         in_time = [self._until_served(_not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
-        waiting_s = self._bound_s or patience_s(self._experiment)
-        under_load = [self._until_served(_collapsed, waiting_s), generators.clients(Deferred(self._while_stuck))]
-        return [*in_time, *(under_load if waiting_s else []), self._until_served(_unlucky, _SECOND_CHANCE_S)]
+        under_load = [generators.clients(Deferred(self._while_short))] if self._bound_s or patience else []
+        return [*in_time, *under_load, self._until_served(_unlucky, _SECOND_CHANCE_S)]
 
-    def _while_stuck(self, ctx: Context) -> Liftable:
+    def _while_short(self, ctx: Context) -> Liftable:
+        """A load that has served nothing through its last heals goes on even if it has ended during a fault."""
         history = self._history()
-        if _may_stop_for_good(history) or recovery.hanging_at(ctx.time, history):
+        if not (faults := recovery.injected_faults(history)) or _may_stop_for_good(history):
             return None
-        load = LoadSoFar(history, self._experiment.workload)
-        if not (requests := load.stuck_requests()):
-            return None
-        wait = Wait(self._journal, max(recovery.last_heal_ns(history), load_end_ns(history)), self._allowed_s)
-        self._stuck = Continuation(load, wait, requests, fewest=0)
+        load, healed_ns = RecordedLoad(history, self._experiment.workload), recovery.last_heal_ns(history)
+        collapses = recovery.collapses_until(load_end_ns(history), client_answers(history), faults)
+        fewest = SAMPLE_MIN if any(collapse.is_last for collapse in collapses) else 0
+        wait = Wait(self._journal, max(healed_ns, load_end_ns(history)), self._allowed_s)
+        since_heal = load.between(healed_ns, None, limit=SAMPLE_MAX)
+        self._under_load = Continuation(load, wait, removed_nodes(history), since_heal, fewest)
         replies = Replies(self._experiment.workload, history)
-        replies.on_attempt = self._stuck.take
-        return Reporting(replies, Continued(self._stuck, False, self.remembering(self._load.resumed(ctx))))
+        replies.on_attempt = self._under_load.take
+        return None if self._under_load.is_over else Reporting(replies, self._continued(self._under_load))
+
+    def _continued(self, continuation: Continuation) -> Generator:
+        return Continued(continuation, Deferred(lambda ctx: self.remembering(self._load.resumed(ctx))))
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         """Continues the load until some kinds of operation are served. It awaits none that the load never makes."""
@@ -226,14 +231,13 @@ class Probes:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
         if self._running and (op.f == PROBES or op.value in ("heal", "end")):
             self._running.cancel()
-        if op.value == "settle" and self._stuck:
-            self._stuck.check()
-            self._record(self._stuck)
+        if op.value == "settle" and self._under_load:
+            self._record(self._under_load)
         if op.f in (PROBES, recovery.EXTRA_READS_START) and self._next_step:
             self._running = self._spawn(self._next_step())
 
     def _record(self, continuation: Continuation) -> None:
-        if shortfall := continuation.shortfall():
+        for shortfall in continuation.shortfalls():
             self._journal.mark(recovery.SHORTFALL, shortfall._asdict())
 
     @cached_property
@@ -263,52 +267,31 @@ class Probes:
         """Records the end of the comparison even if a shortfall has cut it short."""
         log, prober = ProbeLog(self._journal, self._experiment.workload, history), self.baseline.prober
         allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
-        has_recovered, keys = not recovery.lasting_shortfalls(history), 0
-        if prober and has_recovered:
+        lasting = [shortfall for shortfall in recovery.shortfalls(history).values() if not shortfall.has_ended]
+        may_pass, keys = all(shortfall.may_be_normal for shortfall in lasting), 0
+        if prober and may_pass:
             deadline = Wait(self._journal, recovery.last_heal_ns(history), self._bound_s)
             counting = Counting(self.baseline, prober, log, history, allowed_s, deadline)
             async with self._late_clients.session(log.take) as ask:
-                has_recovered = await counting.has_recovered(ask)
+                may_pass = await counting.has_recovered(ask)
             keys = counting.probed_keys
-        errors = await self._continue_load(log) if has_recovered and allowed_s else []
-        compared = recovery.Comparison(
-            keys,
-            of=len(prober.keys) if prober else 0,
-            assumptions=[*self._not_probed(history), *_not_compared(errors)],
-            unjudged=[str(error.shortfall()) for error in errors if error.is_unjudged and error.has_grown],
-        )
+        if may_pass and allowed_s and not lasting:
+            await self._continue_load(log)
+        compared = recovery.Comparison(keys, len(prober.keys) if prober else 0, list(self._not_probed(history)))
         self._journal.mark(recovery.RECOVERY, compared._asdict())
 
-    async def _continue_load(self, log: ProbeLog) -> list[OpenError]:
-        """Returns the errors that have not ended. The load since the last heal may already have shown enough."""
-        history = self._history()
-        load, healed_ns = LoadSoFar(history, self._experiment.workload), recovery.last_heal_ns(history)
-        wait = Wait.from_now(self._journal, self._allowed_s)
-        since_heal = load.since(healed_ns, phase_marks(history)["settle"].time)
-        is_shown = len(since_heal) >= load.window and not load.open_errors(since_heal, blames_load=False)
-        awaited = _not_served_since(history, healed_ns if self._bound_s or fault_spans(history) else 0)
-        fewest = max(0 if is_shown else load.window, load.quiet_needed(healed_ns, self._journal.now()))
-        continuation = Continuation(load, wait, (), fewest, awaited)
-        has_requests = await self._perform(continuation, log, is_serial=False)
-        # A request that blocks would wait for another, which a serial load does not send.
-        if has_requests and continuation.has_new_conflicts and not self._experiment.workload.blocking:
-            continuation = Continuation(load, wait, (), load.window)
-            has_requests = await self._perform(continuation, log, is_serial=True)
-        return continuation.errors if has_requests else []
-
-    async def _perform(self, continuation: Continuation, log: ProbeLog, *, is_serial: bool) -> bool:
-        """Runs the load until the continuation is over, and records that. Returns False if the load ends first."""
+    async def _continue_load(self, log: ProbeLog) -> None:
+        """Without faults, there is nothing to compare, and the load only tries the kinds that have yet to succeed."""
+        history, plan = self._history(), self._experiment.plan
+        answers, has_faults = client_answers(history), bool(recovery.injected_faults(history))
+        unserved = _not_served_since(history, recovery.last_heal_ns(history) if self._bound_s or has_faults else 0)
+        awaited = {f: _UNTRIED_GAPS * len(answers) / answers.f.count(answers.fs.index(f)) for f in unserved}
+        load, wait = RecordedLoad(history, self._experiment.workload), Wait.from_now(self._journal, self._allowed_s)
+        continuation = Continuation(load, wait, removed_nodes(history), (), SAMPLE_MIN if has_faults else 0, awaited)
         log.on_attempt = continuation.take
-        plan, nodes = self._experiment.plan, self._experiment.system.serving
-        while not continuation.is_over:  # the requests that were in flight at the end may have failed since
-            resumed = Deferred(lambda ctx: self.remembering(self._load.resumed(ctx)))
-            continued, taken = Continued(continuation, is_serial, resumed), continuation.taken
-            await self._late_clients.perform(continued, nodes, plan.concurrency, log.take)
-            continuation.check()
-            if continuation.taken == taken:
-                return False
+        nodes = self._experiment.system.serving
+        await self._late_clients.perform(self._continued(continuation), nodes, plan.concurrency, log.take)
         self._record(continuation)
-        return True
 
     def _not_probed(self, history: History) -> Iterator[str]:
         """Says what only a probe could have compared."""
@@ -317,17 +300,6 @@ class Probes:
         if not self.baseline.prober and fault_spans(history) and (nodes or keys):
             parts = " and ".join([*nodes, *keys])
             yield f"the workload has no probe, so single {parts} were not compared before and after the faults"
-
-
-def _not_compared(errors: Collection[OpenError]) -> Iterator[str]:
-    for error in errors:
-        if len(error.failures) >= _FAILURES_REPORTED and not error.is_outage:
-            if error.is_rate_limit:
-                yield f"an error was assumed from its words to be a rate limit: {error.shortfall()}"
-            elif error.is_unjudged:
-                yield f"a refusal was assumed to be about the data: {error.shortfall()}"
-            else:
-                yield f"too few requests preceded the first fault to show whether an error is new: {error.shortfall()}"
 
 
 def _not_served_since(history: History, since_ns: int) -> list[str]:
@@ -354,13 +326,6 @@ def _keeps_failing(history: History) -> bool:
     answers = client_answers(history)
     since_faults = answers.between(max((fault.end_ns for fault in fault_spans(history)), default=0), None)
     return answers.served.count(0, since_faults.start) >= PROBES_MIN
-
-
-def _collapsed(history: History) -> list[str]:
-    """Returns the kinds of operation that once worked, if all requests have hung through the last heals."""
-    if not recovery.hanging_at(load_end_ns(history), history):
-        return []
-    return [f for f, last in rule.latest_of_operations(history, client_answers(history)).items() if last.served_ns >= 0]
 
 
 def _unlucky(history: History) -> list[str]:

@@ -4,7 +4,6 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
 from itertools import compress, count, islice
 from typing import NamedTuple
 
@@ -224,7 +223,7 @@ class _Tally:
         return [
             op
             for kind, op in self._failed[node].items()
-            if kind not in self._last_asked[node] or attempts.is_rate_limit(self.failures[kind][node].error)
+            if kind not in self._last_asked[node] or self.failures[kind][node].reply is Reply.FAILED
         ]
 
 
@@ -343,26 +342,11 @@ class Counting:
         return now < self._required(kind, tally.key) or bool(_timeouts(tally, kind))
 
     def _required(self, kind: str, key: Key) -> int:
-        if self._baseline.is_known:
-            return len(self._nodes)
         return max(self._before(kind, key) - len(self._removed), 1)
 
     def _before(self, kind: str, key: Key) -> int:
-        """Returns the baseline. For a key without one, it is limited to the nodes that served it in the load."""
-        if (counted := self._baseline.of_key(kind, key)) is not None:
-            return counted
-        servers = self._servers_in_load[kind, str(key)] | self._servers_in_load[kind, None]
-        return min(len(servers), self._baseline.of_kind(kind))
-
-    @cached_property
-    def _servers_in_load(self) -> defaultdict[tuple[str, str | None], set[str]]:
-        answers = client_answers(self._history)
-        servers: defaultdict[tuple[str, str | None], set[str]] = defaultdict(set)
-        for attempt in attempts.of_rows(self._history, compress(range(len(answers)), answers.served)):
-            keys: Sequence[str | None] = attempt.keys or [None]
-            for key in keys:
-                servers[attempt.kind, key].add(attempt.node)
-        return servers
+        """Returns the baseline, or 0 if the key has none."""
+        return len(self._baseline.nodes) if self._baseline.is_known else self._baseline.of_key(kind, key) or 0
 
     def _shortfall(self, tally: _Tally) -> Shortfall | None:
         """Describes the first operation of the probe that a node has failed, and that too few nodes serve."""
@@ -371,10 +355,9 @@ class Counting:
             return None
         now, before, required = len(tally.serving[kind]), self._before(kind, tally.key), self._required(kind, tally.key)
         failures = list(tally.failures[kind].values()) if now < required else _timeouts(tally, kind)
-        former = self._servers_in_load[kind, str(tally.key)] | self._servers_in_load[kind, None]
-        failures = [failure for failure in failures if failure.node in former] or failures
         last = max(failures, key=lambda failure: failure.invoked_ns)
         key = last.keys[0] if len(last.keys) == 1 else tally.key
+        since_ns = tally.first_failure_ns or last.invoked_ns
         if now >= required:
             comparison = "no answer"
         elif before > now:
@@ -384,12 +367,14 @@ class Counting:
         return Shortfall(
             kind if key is None else f"{kind} of key {key}",
             comparison,
-            function_of(kind),
+            kind,
             [failure.node for failure in failures],
             last.error,
-            tally.first_failure_ns or last.invoked_ns,
+            since_ns,
             last.invoked_ns,
-            has_worked=before > now or last.node in former or (self._baseline.is_known and now > 0),
+            counts={failure.node: (1, 1) for failure in failures},
+            lasted_ns=last.invoked_ns - since_ns,
+            keys=last.keys,
             is_timeout=last.reply is Reply.TIMED_OUT,
         )
 

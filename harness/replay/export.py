@@ -311,6 +311,7 @@ RUN_FILES = (
     "simulation.json",
     "epoch.json",
     "unconnected.json",
+    "control.json",
     "statements.jsonl",
     "messages.jsonl",
     "output.tsv",

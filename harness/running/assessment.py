@@ -83,6 +83,8 @@ def assess(
     ruled = Verdicts([]) if unfaithful else corrections.by_the_rule(experiment, history, folder.logs)
     corrected = corrections.corrected(ruled.claims, run)
     claims, notes = corrected.claims, [*corrected.notes, *ruled.notes]
+    if claims and all(claim.verdict is Verdict.PASS for claim in claims):
+        notes += filter(None, [coverage.errors_outside_faults(history)[0]])
     judged = {claim.id for claim in claims}
     crashed = corrections.crashed_nodes([claim for claim in ruled.claims if claim.id in judged])
     failures = heal_failures(history, crashed)

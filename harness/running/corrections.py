@@ -50,7 +50,7 @@ from splitbrain.harness.plans.experiment import Experiment, patience_s
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.recovery import probes
 from splitbrain.harness.recovery.settling import with_sentence, with_time_waited
-from splitbrain.harness.running import refused_calls, withdrawals
+from splitbrain.harness.running import control, refused_calls, withdrawals
 from splitbrain.harness.running.withdrawals import RecordedRun, Verdicts, withdrawn
 from splitbrain.harness.verdicts import recovery
 from splitbrain.harness.verdicts.coverage import describe_few_successes
@@ -292,6 +292,7 @@ def _spared_file(claims: _Claims, run: RecordedRun) -> RunResult | None:
 
 
 CORRECTIONS = (
+    Correction("Control run", control.compared),
     Correction("Wrong answer", _with_wrong_answers),
     Correction("Separate copies", withdrawals.for_separate_copies),
     Correction("Former primary", withdrawals.without_unpromised),
@@ -306,7 +307,7 @@ CORRECTIONS = (
     Correction("Quota", forbids_pass=_exceeded_quota),
     Correction("Own expectations", without_unexpected),
 )
-"""Violations are added first, then withdrawn, and then passes are withheld. What remains decides the notes."""
+"""The control run completes the rule. Violations are then added, then withdrawn, and then passes are withheld."""
 
 
 def corrected(claims: _Claims, run: RecordedRun) -> Corrected:
@@ -377,7 +378,7 @@ def _disclosed(verdict: ClaimVerdict, experiment: Experiment, history: History, 
     """Handles an experiment with one claim."""
     [claim] = experiment.claims
     if verdict.verdict is Verdict.PASS and not claim.expect.negated:
-        return _assuming(verdict, list(filter(None, _assumptions(experiment, history, logs))))
+        return verdict.assuming(list(filter(None, _assumptions(experiment, history, logs))))
     if verdict.verdict is Verdict.FAIL and verdict.anomalies and _may_be_lag(experiment, history, logs):
         return with_sentence(verdict, "the node may only lag, because `patience: 0` kept the run from waiting for it")
     return verdict
@@ -393,14 +394,6 @@ def _may_be_lag(experiment: Experiment, history: History, logs: Path) -> bool:
 
 def _checker(experiment: Experiment) -> Checker:
     return checker_attributes(experiment.claims[0].expect.name)
-
-
-def _assuming(verdict: ClaimVerdict, assumed: Sequence[str]) -> ClaimVerdict:
-    if not assumed:
-        return verdict
-    coverage = verdict.coverage.copy()
-    coverage["assumptions"] = [*coverage.get("assumptions", ()), *assumed]
-    return replace(verdict, why="; ".join([verdict.why, *assumed]), coverage=coverage)
 
 
 def _assumptions(experiment: Experiment, history: History, logs: Path) -> Iterator[str]:

@@ -33,6 +33,7 @@ _RECORDS = frozenset(
         "answer.json",
         "cited.json",
         "clock-flaws.json",
+        "control.json",
         "disk-calls.jsonl",
         "epoch.json",
         "exchanges.jsonl",

@@ -5,7 +5,7 @@ The supervisor reports the kind of each refused feature, how the caller reacted,
 After a fatal refusal, the rest of the run says nothing about the system, for better or for worse. A program that
 lives on may still have lost a function, so `Refusals.may_explain` decides whether a later violation stands.
 
-The evidence that a system works in spite of a refusal is a *control run*: the same plan without faults. Only a run with
+The evidence that a system works in spite of a refusal is a control run (`control`). Only a run with
 a doubted violation gets one. Its result is stored with the supervisor's report, so `check` agrees with the run.
 """
 
@@ -25,7 +25,6 @@ from splitbrain.harness.documents.run_files import ControlDocument, DeathDocumen
 from splitbrain.harness.history import faults
 from splitbrain.harness.history.events import DEFAULT_CLAIMS
 from splitbrain.harness.plans.experiment import Experiment
-from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.running.withdrawals import RecordedRun, Verdicts, is_violated, withdrawn
 from splitbrain.harness.verdicts.judge import ClaimVerdict
@@ -140,22 +139,23 @@ def _is_about_data(claim: ClaimVerdict) -> bool:
     return not (checker in (*DEFAULT_CLAIMS, "replicas-agree") or is_about_time(checker))
 
 
-def control_plan(outcome: Outcome) -> Plan | None:
-    """Returns the plan of the control run, or None if a run needs none. A test's own faults cannot be left out."""
-    plan = outcome.experiment.plan
-    if not (plan.families and outcome.faults and any(_MAY_EXPLAIN in claim.why for claim in outcome.claims)):
-        return None
-    return plan.model_copy(update={"nemeses": [], "script": [], "faults": [], "fault_times": {}, "await_failovers": 0})
+def needs_control(outcome: Outcome) -> bool:
+    """A test's own faults cannot be left out."""
+    has_faults = outcome.experiment.plan.families and outcome.faults
+    return bool(has_faults) and any(_MAY_EXPLAIN in claim.why for claim in outcome.claims)
 
 
-def store_control(folder: RunFolder, control: Outcome) -> None:
-    """Adds the result of the control run to the report in `folder`. A claim about faults cannot pass in that run."""
+def control_document(control: Outcome) -> ControlDocument:
+    """A claim about faults cannot pass in a control run."""
     has_passed = any(claim.verdict is Verdict.PASS for claim in control.claims)
     has_trouble = control.problem or any(claim.anomalies or claim.is_outage for claim in control.claims)
     refused = sorted({refusal["feature"] for refusal in Refusals.read(control.folder).listed})
-    result: ControlDocument = {"works": has_passed and not has_trouble, "refused": refused}
+    return {"works": has_passed and not has_trouble, "refused": refused}
+
+
+def store_control(folder: RunFolder, control: ControlDocument) -> None:
     report = json.loads(folder.simulation.read_bytes())
-    folder.write(folder.simulation, json.dumps({**report, "control": result}, indent=1) + "\n")
+    folder.write(folder.simulation, json.dumps({**report, "control": control}, indent=1) + "\n")
 
 
 def explained(outcome: Outcome) -> Outcome:

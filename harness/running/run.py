@@ -42,7 +42,7 @@ from splitbrain.harness.plans.loads import time_to_recover_s
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.stored import write_plan
 from splitbrain.harness.plans.targets import ISOLATION, with_protocol_option
-from splitbrain.harness.running import assessment, cache, own_files, refused_calls
+from splitbrain.harness.running import assessment, cache, control, own_files, refused_calls
 from splitbrain.harness.running.admission import admit, with_packages
 from splitbrain.harness.running.assessment import assess, joined
 from splitbrain.harness.running.lifecycle import Progress, run_on_cluster
@@ -185,22 +185,24 @@ def record_and_judge(experiment: Experiment, folder: RunFolder, progress: Progre
         stats["stopped"] = stop.to_json()
     assessed = partial(assess, experiment, folder, problem=problem, stats=stats, unhealed=unhealed)
     outcome = assessed()
-    if plan := refused_calls.control_plan(outcome):
+    if control.is_needed(outcome):
         if progress:
             progress.phase("repeating without faults")
-        _record_control(plan, folder)
+        with explaining("the control run failed", _log.debug):  # the run's doubts then remain
+            control.record(outcome, _side_run)
         outcome = assessed()
     return assessment.with_warnings(outcome)
 
 
-def _record_control(plan: Plan, folder: RunFolder) -> None:
-    """Executes the control run of the run in `folder`. If that is impossible, the run's doubts remain."""
+@contextmanager
+def _side_run(plan: Plan) -> Iterator[Outcome]:
+    """Executes and judges a plan in a temporary directory, to answer a question about another run."""
     token = client.issued_token()
     try:
-        with explaining("the control run failed", _log.debug), launch(resolve(plan)) as control:
-            refused_calls.store_control(folder, record_and_judge(control.experiment, control.folder))
+        with launch(resolve(plan)) as run:
+            yield record_and_judge(run.experiment, run.folder)
     finally:
-        client.remember_token(token)  # the first run's results are still to be masked
+        client.remember_token(token)  # the other run's results are still to be masked
 
 
 def keep(outcome: Outcome, *, with_report: bool = True) -> Outcome:

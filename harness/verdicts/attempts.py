@@ -1,6 +1,5 @@
 """Classifies the attempts of clients as evidence of service: their replies, conflicts and calm periods."""
 
-import re
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
@@ -11,7 +10,6 @@ from splitbrain.harness.history.answers import (
     OPEN,
     client_answers,
     declared_effects,
-    error_text,
     is_refused_cas,
 )
 from splitbrain.harness.history.events import COMMAND, is_silence, is_unserved
@@ -84,23 +82,33 @@ class Attempt(NamedTuple):
         return effect_of_kind(self.kind)
 
     @property
+    def took_ns(self) -> int:
+        return self.completed_ns - self.invoked_ns
+
+    @property
     def is_refusal(self) -> bool:
         """Whether the node itself turned the operation away, for another reason than its condition."""
         if self.reply is Reply.DECLINED:
             return is_unconditional(self.kind)
-        if self.reply is not Reply.FAILED or self.has_hung or self._field("type") in ("not-sent", "no-client"):
+        if self.reply is not Reply.FAILED or self.has_hung or self.field("type") in ("not-sent", "no-client"):
             return False
-        return self.is_definite or self._field("status") is not None
+        return self.is_definite or self.field("status") is not None
+
+    @property
+    def is_server_error(self) -> bool:
+        """Whether a server has answered with an error that is not about a condition. It may be indeterminate."""
+        has_code = self.field("code") is not None or self.field("status") is not None
+        return self.is_refusal or (self.reply is Reply.FAILED and has_code)
 
     @property
     def has_hung(self) -> bool:
-        return self.reply is Reply.TIMED_OUT or self._field("status") in _GATEWAY_FAILURES
+        return self.reply is Reply.TIMED_OUT or self.field("status") in _GATEWAY_FAILURES
 
     @property
     def has_given_up_early(self) -> bool:
-        return self.reply is Reply.TIMED_OUT and self.completed_ns - self.invoked_ns < PATIENCE_NS
+        return self.reply is Reply.TIMED_OUT and self.took_ns < PATIENCE_NS
 
-    def _field(self, name: str) -> Any:
+    def field(self, name: str) -> Any:
         return self.error.get(name) if isinstance(self.error, Mapping) else None
 
 
@@ -226,57 +234,35 @@ def _may_be_about_data(kind: str, outcome: Type, error: Mapping[str, Any]) -> bo
     return outcome is Type.FAIL and not (is_declared or is_unconditional(kind)) and error.get("type") != "not-sent"
 
 
-# Recognizes conflicts and rate limits, with which a correct system may refuse most operations.
+# Recognizes the codes of conflicts and rate limits, with which a correct system may refuse most operations.
 
 _CONFLICT = "conflict"
 """The error, or its type, with which a client declares a conflict."""
 
 _MAELSTROM_CONFLICT = 30
 
-_CODES = ("429", "40001", "40P01", "55P03", "1020", "1205", "1213", "3101")
-"""HTTP's code for a rate limit, and those of PostgreSQL and MySQL for conflicts."""
-
-_PHRASES = (
-    r"(?<!\bon )conflict|deadlock|concurrent update",  # ON CONFLICT is SQL, which a syntax error quotes
-    r"could not serialize access|serialization.?failure",
-    r"(?:restart|retry)\w* (?:the )?transaction|transaction (?:was )?abort",
-    r"lock wait|(?:database|table|key|row) is locked|time.?out\b[\w ]*\block|\block time.?out",
-    r"too.?many.?(?:requests|connections|clients)",
-    r"rate.?limit|throttl|(?<!disk )(?<!storage )(?<!space )quota|overloaded",
-)
-_PHRASE = re.compile("|".join(_PHRASES), re.IGNORECASE)
-
-_RATE_LIMIT = re.compile(
-    r"too.?many.?requests|rate.?limit|throttl|slow.?down|(?<!disk )(?<!storage )(?<!space )quota", re.IGNORECASE
-)
-
-_NOT_AFFIRMED = re.compile(r"""\b[\w-]{1,60}(?:\\*["'] ?:|=)|\b(?:no|not an?|without) \w+""", re.IGNORECASE)
-"""Matches the name of a field, as in `"conflicts": []` or `throttled=0`, and a noun that is negated."""
+_CODES = {
+    "postgresql": ("40001", "40P01", "55P03", "HYT00", "90131"),  # the last two are those of H2
+    "mysql": ("1020", "1205", "1213", "3101"),
+    "mongodb": ("112",),
+}
+"""The codes of conflicts, by the type of the error. A client class may use those of SQL with a type of its own."""
 
 
-def is_declared_contention(error: Any) -> bool:
-    """Returns whether the code or the type of an error means a conflict or a rate limit."""
+def is_conflict(error: Any) -> bool:
+    """Returns whether the code or the type of an error means that another request was in the way."""
     if not isinstance(error, Mapping):
         return bool(error == _CONFLICT)
     if "type" not in error and error.get("code") == _MAELSTROM_CONFLICT:  # a type names a system with its own codes
         return True
-    return error.get("type") == _CONFLICT or any(str(error.get(name)) in _CODES for name in ("code", "status"))
+    codes = _CODES.get(str(error.get("type")), (*_CODES["postgresql"], *_CODES["mysql"]))
+    return error.get("type") == _CONFLICT or str(error.get("code")) in codes
 
 
-def is_described_contention(error: Any) -> bool:
-    """Returns whether the words of an error suggest one of the two. A verdict that relies on that must say so."""
-    return bool(_PHRASE.search(_NOT_AFFIRMED.sub("", error_text(error))))
-
-
-def is_rate_limit(error: Any) -> bool:
-    """Returns whether the status or the words of an error mean a rate limit, which the load itself may have hit."""
-    has_status = isinstance(error, Mapping) and any(str(error.get(name)) == "429" for name in ("code", "status"))
-    return has_status or bool(_RATE_LIMIT.search(_NOT_AFFIRMED.sub("", error_text(error))))
-
-
-def is_conflict(error: Any) -> bool:
-    """Returns whether the code or the words of an error mean that another request was in the way."""
-    return (is_declared_contention(error) or is_described_contention(error)) and not is_rate_limit(error)
+def is_contention(error: Any) -> bool:
+    """Returns whether an error is a conflict, or has HTTP's status for a rate limit."""
+    is_rate_limit = isinstance(error, Mapping) and any(str(error.get(name)) == "429" for name in ("code", "status"))
+    return is_rate_limit or is_conflict(error)
 
 
 # The periods of a load in which no fault was active.

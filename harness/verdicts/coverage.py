@@ -3,11 +3,11 @@
 import re
 import sys
 from bisect import bisect_right
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
-from itertools import compress, groupby
+from itertools import compress
 from typing import TYPE_CHECKING, Any, Self
 
 from splitbrain.harness.contracts.aimed_faults import IN_FIRST_START, is_at_request
@@ -271,8 +271,8 @@ def _usual_wordings(
 # limit, a fault, an overload, and a node that never serves such requests can each make a correct system fail most of
 # them.
 
-_REDIRECTION = re.compile(r"\bMOVED \d+ ")
-"""The error with which Redis Cluster names the right node. Only a misdirected client gives up on it."""
+_REDIRECTION = "MOVED"
+"""The code with which Redis Cluster names the right node. Only a misdirected client gives up on it."""
 
 
 def describe_few_successes(history: History, planned: Planned) -> str:
@@ -280,18 +280,6 @@ def describe_few_successes(history: History, planned: Planned) -> str:
 
     The time before the first fault may be a mere election, and the faults may explain the rest.
     """
-    return _shortfall(history, planned, trusts_words=True)
-
-
-def few_successes_assumption(history: History, planned: Planned) -> str:
-    """Says what was assumed if only the words of the errors explain why so little succeeded. Otherwise ""."""
-    shortfall = _shortfall(history, planned, trusts_words=False)
-    if not shortfall or describe_few_successes(history, planned):
-        return ""
-    return f"errors were assumed from their words to be conflicts or rate limits: {shortfall}"
-
-
-def _shortfall(history: History, planned: Planned, *, trusts_words: bool) -> str:
     answers = client_answers(history)
     load = answers.between(0, load_end_ns(history))
     functions = {*attempts.unconditional_functions(history), *declared_effects(history)}
@@ -300,7 +288,7 @@ def _shortfall(history: History, planned: Planned, *, trusts_words: bool) -> str
         return ""
     tried = [attempt for attempt in attempts.of_rows(history, rows) if attempt.reply is not Reply.DECLINED]
     served = [attempt for attempt in tried if attempt.reply is Reply.SERVED]
-    failed = _unexplained(tried, served, planned, trusts_words=trusts_words)
+    failed = _unexplained(tried, served, planned)
     injected_ns = (fault.injected_at_ns for fault in fault_spans(history) if fault.status is not Status.SKIPPED)
     calm_ns = min(injected_ns, default=load_end_ns(history))
     served_early = [attempt for attempt in served if attempt.completed_ns < calm_ns]
@@ -319,9 +307,7 @@ def _are_few(served: Sequence[Attempt], failed: Sequence[Attempt], planned: Plan
     return len(failed) >= TRIED and len(served) < planned.served_min * (len(served) + len(failed))
 
 
-def _unexplained(
-    tried: Sequence[Attempt], served: Sequence[Attempt], planned: Planned, *, trusts_words: bool
-) -> list[Attempt]:
+def _unexplained(tried: Sequence[Attempt], served: Sequence[Attempt], planned: Planned) -> list[Attempt]:
     """Returns the failures of the nodes that should have served them, unless the load itself may be the cause."""
     servers = {(attempt.kind, attempt.node) for attempt in served}
     kinds = {attempt.kind for attempt in served}
@@ -329,7 +315,7 @@ def _unexplained(
     owned = {(kind, key) for kind, key, _ in owners}
 
     def is_for_another_node(attempt: Attempt) -> bool:
-        if _REDIRECTION.search(error_text(attempt.error)):
+        if attempt.field("code") == _REDIRECTION:
             return False
         is_replica = attempt.kind in kinds and (attempt.kind, attempt.node) not in servers
         if is_replica or function_of(attempt.kind) == TXN:  # a transaction spans keys, and so has no owner
@@ -338,11 +324,8 @@ def _unexplained(
         return any(subject in owned and (*subject, attempt.node) not in owners for subject in subjects)
 
     def is_caused_by_load(attempt: Attempt) -> bool:
-        if attempts.is_declared_contention(attempt.error) or (
-            trusts_words and attempts.is_described_contention(attempt.error)
-        ):
-            return True
-        return planned.may_overload and not _is_definite_answer(attempt)
+        is_shed = not attempt.is_refusal or attempt.field("status") is not None  # HTTP sheds load with a status
+        return attempts.is_contention(attempt.error) or (planned.may_overload and is_shed)
 
     failed = [attempt for attempt in tried if attempt.reply is not Reply.SERVED and not is_for_another_node(attempt)]
     if len(served) < TRIED:  # whatever the reason, so few show nothing
@@ -350,69 +333,28 @@ def _unexplained(
     return [attempt for attempt in failed if not is_caused_by_load(attempt)]
 
 
-def _is_definite_answer(attempt: Attempt) -> bool:
-    """Returns whether the node answered with an error that is not HTTP's way to shed load."""
-    has_status = isinstance(attempt.error, Mapping) and "status" in attempt.error
-    return attempt.is_refusal and not has_status
+# Quotes the errors that running servers returned while no fault was active. They explain a verdict, and decide none.
 
-
-# Names the refusals that no fault explains, such as those of a rate limit or a read-only period.
-
-_SERIES_NS_MIN = 2_000_000_000
-"""A shorter series of refusals is usually an election."""
+_ERRORS_QUOTED = 3
 
 _NUMBER = re.compile(r"\d+")
 
 
-def describe_refusals(history: History, known: Sequence[Attempt] = ()) -> str:
-    """Returns the number and the words of the refusals, or "". `known` are refusals that must be named in any case."""
-    answers = client_answers(history)
-    end_ns = load_end_ns(history)
-    periods = [answers.between(*period) for period in attempts.calm_periods(fault_spans(history), end_ns)]
-    if not known and sum(answers.served.count(0, rows.start, rows.stop) for rows in periods) < TRIED:
-        return ""
-    conspicuous = attempts.of_rows(history, _conspicuous_failures(answers, periods))
-    unexplained = known or [attempt for attempt in conspicuous if attempt.is_refusal]
-    if len(unexplained) < TRIED:
-        return ""
-    [(usual, _)] = Counter(error_wording(attempt.error) for attempt in unexplained).most_common(1)
-    load = answers.between(0, end_ns)
-    failures = attempts.of_rows(history, (row for row in load if not answers.served[row]))
-    refused = [attempt for attempt in failures if error_wording(attempt.error) == usual]
-    words = quoted_error(refused[0].error)
-    applied = (fault for fault in fault_spans(history) if fault.status is not Status.SKIPPED)
-    began_with_faults = any(fault.injected_at_ns <= refused[0].completed_ns for fault in applied)
-    when = "none before the first fault, but some after a heal" if began_with_faults else "also without a fault"
-    return f"the system refused {len(refused):,} of {len(load):,} requests, {when} ({words})"
-
-
-def _conspicuous_failures(answers: Answers, periods: Sequence[range]) -> list[int]:
-    """Returns the failures that form a long series, or are most of their kind. Conflicts may abort most transactions.
-
-    A node that has never served a kind of operation may be a replica, so its failures do not count.
-    """
-    servers = set(compress(zip(answers.node, answers.f, strict=True), answers.served))
-    of_kind: defaultdict[int, list[int]] = defaultdict(list)
-    conspicuous: set[int] = set()
-    for period in periods:
-        of_kind_now: defaultdict[int, list[int]] = defaultdict(list)
-        for row in period:
-            if (answers.node[row], answers.f[row]) in servers:
-                of_kind_now[answers.f[row]].append(row)
-        for f, rows in of_kind_now.items():
-            of_kind[f] += rows
-            conspicuous.update(_long_series(answers, rows))
-    for f, rows in of_kind.items():
-        if answers.fs[f] != TXN and attempts.are_most(not answers.served[row] for row in rows):
-            conspicuous.update(row for row in rows if not answers.served[row])
-    return sorted(conspicuous)
-
-
-def _long_series(answers: Answers, rows: Sequence[int]) -> Iterator[int]:
-    for is_served, grouped in groupby(rows, key=answers.served.__getitem__):
-        series = list(grouped)
-        if not is_served and answers.invoked_ns[series[-1]] - answers.invoked_ns[series[0]] >= _SERIES_NS_MIN:
-            yield from series
+def errors_outside_faults(history: History) -> tuple[str, bool]:
+    """Returns the commonest such errors with their counts, or "", and whether they hit most of such requests."""
+    answers, requests, errors = client_answers(history), 0, list[Any]()
+    for start_ns, end_ns in attempts.calm_periods(fault_spans(history), sys.maxsize):
+        rows = answers.between(start_ns, end_ns)
+        requests += len(rows)
+        failures = attempts.of_rows(history, (row for row in rows if not answers.served[row]))
+        errors += [one.error for one in failures if one.completed_ns < end_ns and one.is_server_error]
+    if not errors:
+        return "", False
+    examples = {error_wording(error): error for error in reversed(errors)}
+    commonest = Counter(map(error_wording, errors)).most_common(_ERRORS_QUOTED)
+    quotes = "; ".join(f"{count:,} like {quoted_error(examples[wording])}" for wording, count in commonest)
+    text = f"outside the faults, the servers answered {len(errors):,} of {requests:,} requests with an error ({quotes})"
+    return text, 2 * len(errors) > requests
 
 
 def error_wording(error: Any) -> str:

@@ -45,8 +45,7 @@ from splitbrain.harness.verdicts.coverage import (
     coverage,
     describe_denials,
     describe_few_successes,
-    describe_refusals,
-    few_successes_assumption,
+    errors_outside_faults,
     missing_failovers,
 )
 from splitbrain.harness.verdicts.rule import Coverage, Planned, RunResult
@@ -106,6 +105,14 @@ class ClaimVerdict:
     @property
     def result(self) -> RunResult:
         return RunResult(self.verdict, self.why, self.is_outage)
+
+    def assuming(self, assumed: Sequence[str]) -> ClaimVerdict:
+        """Returns the verdict with further assumptions, which gates and `verify` repeat."""
+        if not assumed:
+            return self
+        coverage = self.coverage.copy()
+        coverage["assumptions"] = [*coverage.get("assumptions", ()), *assumed]
+        return replace(self, why="; ".join([self.why, *assumed]), coverage=coverage)
 
     def to_json(self) -> ClaimDocument:
         """Returns the verdict as JSON, for the `claims` list in verdict.json."""
@@ -291,16 +298,14 @@ def run_evidence(
     latest = operations | rule.latest_of_commands(history)
     faults, marks = fault_spans(history), phase_marks(history)
     lapsed = rule.lapsed_kinds(latest, faults)
-    every_stop = recovery.service_stops(history, faults, marks)
-    stops = {kind: stop.since_ns for kind, stop in every_stop.items() if not stop.ended_refusals}
-    ended_refusals = [refusal for stop in every_stop.values() for refusal in stop.ended_refusals]
-    collapse = recovery.lasting_collapse(history)
+    stops = recovery.service_stops(history, faults, marks)
+    refusals, is_mostly_refused = errors_outside_faults(history)
     unserved = [*tested.vain, *({*lapsed, *stops} & operations.keys()), *([] if tested.ok_ops else [None])]
     starts_ns = {fault.id: fault.start_ns for fault in faults}
     since_ns: dict[str | None, int] = {kind: starts_ns[id] for kind, id in lapsed.items() if kind not in tested.vain}
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
     losses = recovery.lasting_shortfalls(whole or history)
-    if planned.recorded_outage and not (has_lapsed or stops or collapse):
+    if planned.recorded_outage and not (has_lapsed or stops):
         losses = [planned.recorded_outage]
     is_cut_short = planned.marks_end and is_cut_off(history)
     return replace(
@@ -313,15 +318,14 @@ def run_evidence(
         unserved_reads=recovery.unserved_reads(history, marks),
         uncommitted_updates=recovery.uncommitted_updates(history),
         unlike_node=recovery.extra_read_objection(whole or history),
-        collapse=str(collapse or ""),
-        refusals=describe_refusals(history, ended_refusals),
+        refusals=refusals,
+        is_mostly_refused=is_mostly_refused,
         denials=describe_denials(history),
         few_successes=describe_few_successes(history, planned),
-        assumed_contention=few_successes_assumption(history, planned),
         assumed_answer=recovery.assumed_answer(whole or history),
         not_compared=recovery.recorded_recovery(whole or history).assumptions,
         missing_failovers=list(missing_failovers(whole or history, planned.awaiting_failovers)),
-        is_outage=bool(has_lapsed or losses or stops or collapse) and not is_cut_short,
+        is_outage=bool(has_lapsed or losses or stops) and not is_cut_short,
         is_cut_short=is_cut_short,
     )
 
@@ -377,9 +381,7 @@ def with_replies(claim: ClaimVerdict, history: History) -> ClaimVerdict:
         return _violated(claim, history, wrong)
     if claim.verdict is not Verdict.PASS:
         return claim
-    assumption = _assumption(history[unusable[0]], len(unusable))
-    assumptions = [*claim.coverage.get("assumptions", ()), assumption]
-    return replace(claim, why=f"{claim.why}; {assumption}", coverage={**claim.coverage, "assumptions": assumptions})
+    return claim.assuming([_assumption(history[unusable[0]], len(unusable))])
 
 
 def _is_unusable(error: Mapping[str, Any]) -> bool:

@@ -40,24 +40,42 @@ def last_heal_ns(history: History) -> int:
     return min(healed_ns, settle.time) if settle else healed_ns
 
 
-class Shortfall(NamedTuple):
-    """`subject` is what was compared, such as "write of key 1", and `recorded_recovery` is like "3 nodes before, 2
-    now".
+type Counts = Mapping[str, Sequence[int]]
+"""For each node, the number of its bad requests and that of all its requests."""
 
-    The `nodes` failed the function `f` from `since_ns` on. Their last attempt began at `at_ns`, and had the `error`.
+
+class Shortfall(NamedTuple):
+    """`subject` is what was compared, such as "write of key 1", and `comparison` is like "3 nodes before, 2 now".
+
+    The `nodes` failed operations of a `kind` from `since_ns` on. The last began at `at_ns`, and had the `error`.
+    `counts` are those of the latest sample, which `lasted_ns`. A control run is asked for the same figures.
     """
 
     subject: str
     comparison: str
-    f: str
+    kind: str
     nodes: Sequence[str]
     error: Any
     since_ns: int
     at_ns: int
-    has_worked: bool = True
-    """Whether more nodes were seen to serve the subject than do now."""
+    counts: Counts
+    lasted_ns: int
+    slow_ns: int = 0
+    """If not 0, a request was bad if it succeeded only after this time."""
+    keys: Sequence[str] | None = None
+    """The keys of the probe that fell short. None for a shortfall of the load."""
     is_timeout: bool = False
     has_ended: bool = False
+
+    @property
+    def f(self) -> str:
+        return function_of(self.kind)
+
+    @property
+    def may_be_normal(self) -> bool:
+        """Whether a system may pass with it, if it has it without faults too. Nothing excuses a lack of all service."""
+        is_partial = bool(self.slow_ns) or any(bad < total for bad, total in self.counts.values())
+        return self.has_ended or (is_partial and self.keys is None)
 
     def __str__(self) -> str:
         return f"{self.subject}: {self.comparison} ({', '.join(self.nodes)}: {quoted_error(self.error)})"
@@ -82,8 +100,6 @@ class Comparison(NamedTuple):
     keys: int = 0
     of: int = 0
     assumptions: Sequence[str] = ()
-    unjudged: Sequence[str] = ()
-    """The refusals that began with the faults and remain, and that only a probe could have judged."""
 
     @property
     def key_limit(self) -> str:
@@ -114,18 +130,10 @@ class _Tail(NamedTuple):
     kind: str
     failures: Sequence[tuple[int, int]]
     needed: int
-    ended_refusals: Sequence[Attempt] = ()
 
 
-class Stop(NamedTuple):
-    """The time at which a kind of work stopped. If it was refused, and served again after the load, the refusals."""
-
-    since_ns: int
-    ended_refusals: Sequence[Attempt]
-
-
-def service_stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[str, Operation]) -> dict[str, Stop]:
-    """Returns the kinds of work that stopped before any fault, and for the rest of the load."""
+def service_stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[str, Operation]) -> dict[str, int]:
+    """Returns the kinds of work that stopped before any fault, and for the rest of the load, each with that time."""
     if not marks.keys() >= {"load", "heal"}:
         return {}
     end_ns = marks["heal"].time
@@ -136,7 +144,7 @@ def service_stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[
     for tail in (*_of_operations(history, first_fault_ns, end_ns), *_of_commands(history), *_of_requests(history)):
         unprovoked_ns = [start_ns for start_ns, failed_ns in tail.failures if failed_ns < first_fault_ns]
         if len(unprovoked_ns) >= tail.needed and min(unprovoked_ns) <= latest_ns:
-            found[tail.kind] = Stop(min(unprovoked_ns), tail.ended_refusals)
+            found[tail.kind] = min(unprovoked_ns)
     return found
 
 
@@ -192,9 +200,8 @@ def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterat
     served_again = {attempt.kind for attempt in later if _is_service(attempt, unconditional)}
     for kind, failed in failures.items():
         unprovoked = [attempt for attempt in failed if attempt.completed_ns < first_fault_ns]
-        has_ended = kind in served_again and attempts.are_most(attempt.is_refusal for attempt in unprovoked)
-        times = [(attempt.invoked_ns, attempt.completed_ns) for attempt in failed]
-        yield _Tail(kind, times, TRIED, unprovoked if has_ended else ())
+        if not (kind in served_again and attempts.are_most(attempt.is_refusal for attempt in unprovoked)):
+            yield _Tail(kind, [(attempt.invoked_ns, attempt.completed_ns) for attempt in failed], TRIED)
 
 
 def _is_service(attempt: Attempt, unconditional: Collection[str]) -> bool:
@@ -334,29 +341,6 @@ def collapses_until(end_ns: int, answers: Answers, faults: Sequence[FaultSpan]) 
         calm_ns = sum(min(period.end_ns, last_ns) - period.start_ns for period in heals)
         if len(heals) >= _HEALS_MIN and calm_ns >= _CALM_NS_MIN:
             yield Collapse(rows, start_ns, last_ns, heals[0].start_ns, len(heals), is_last=rows.stop == load.stop)
-
-
-def hanging_at(end_ns: int, history: History) -> Collapse | None:
-    """Returns the collapse that lasts until `end_ns`, if its requests hang.
-
-    Such a system may be overloaded, so only more load can show whether it comes back.
-    """
-    for collapse in collapses_until(end_ns, client_answers(history), fault_spans(history)):
-        if collapse.is_last and attempts.are_most(
-            attempt.has_hung for attempt in attempts.of_rows(history, collapse.rows)
-        ):
-            return collapse
-    return None
-
-
-def lasting_collapse(history: History) -> Collapse | None:
-    """Returns the collapse that did not end although the load went on after the last heal."""
-    marks = phase_marks(history)
-    if not marks.keys() >= {"heal", "settle"}:
-        return None
-    if not client_answers(history).between(marks["heal"].time + 1, marks["settle"].time):
-        return None
-    return hanging_at(marks["settle"].time, history)
 
 
 # Names a node that counts as answering after the faults only because its errors are not known to be timeouts.

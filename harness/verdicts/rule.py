@@ -135,10 +135,9 @@ class Coverage:
     unserved_reads: int = 0
     uncommitted_updates: int = 0
     unlike_node: str = ""
-    collapse: str = ""
     refusals: str = ""
+    is_mostly_refused: bool = False
     few_successes: str = ""
-    assumed_contention: str = ""
     assumed_answer: str = ""
     not_compared: Sequence[str] = ()
     missing_failovers: Sequence[Gap] = ()
@@ -170,9 +169,9 @@ class Coverage:
         why = self.missing(answered=answered)
         document: CoverageDocument = {"complete": not why, "why": why, "ops": self.ops, "ok_ops": self.ok_ops}
         document["families"] = {name: family.to_json() for name, family in self.families.items()}
-        if answered and self.refusals:
+        if self.refusals:
             document["refusals"] = self.refusals
-        if assumed := assumptions(self, needs_service=answered):
+        if assumed := assumptions(self):
             document["assumptions"] = assumed
         if answered and self.is_outage:
             document["outage"] = True
@@ -200,16 +199,13 @@ def decide(checked: Verdict, why: str, tested: Coverage, *, needs_service: bool)
     if checked is Verdict.INCONCLUSIVE and lacking and is_unserved:
         return checked, f"{why}: {_explained(lacking)}"
     if checked is Verdict.PASS:
-        why = "; ".join([why, *assumptions(tested, needs_service=needs_service)])
-    if checked in (Verdict.PASS, Verdict.INCONCLUSIVE) and needs_service and tested.refusals:
-        return checked, f"{why}; {tested.refusals}"
+        why = "; ".join([why, *assumptions(tested)])
     return checked, why
 
 
-def assumptions(tested: Coverage, *, needs_service: bool) -> list[str]:
+def assumptions(tested: Coverage) -> list[str]:
     """Returns the guesses without which a run would lack evidence."""
-    assumed = [tested.assumed_contention] if needs_service and tested.assumed_contention else []
-    assumed += filter(None, [tested.assumed_answer, *tested.not_compared])
+    assumed = list(filter(None, [tested.assumed_answer, *tested.not_compared]))
     for name, family in tested.families.items():
         if INFERRED in family.leaders:
             assumed.append(f"the {name} faults assumed that the node which sends the most messages is the leader")
@@ -245,7 +241,7 @@ def gaps(tested: Coverage, *, needs_service: bool) -> list[Gap]:
     found = found or service
     if tested.few_successes and not found:
         return [Gap(tested.few_successes, _CHECK_THE_ERROR)]
-    if found and tested.refusals:
+    if found and tested.is_mostly_refused:
         advice = f"lower the workload's `rate` if the system has a rate limit; otherwise, {found[0].advice}"
         return [Gap(tested.refusals, advice), *found]
     return found
@@ -331,8 +327,6 @@ def _served_under_load(tested: Coverage) -> Iterator[Gap]:
 
 
 def _worked_again(tested: Coverage) -> Iterator[Gap]:
-    if tested.collapse:
-        yield Gap(tested.collapse, _CHECK_OVERLOAD)
     for loss in tested.losses:
         yield Gap(loss, _CHECK_RECOVERY)
     for kind, fault in tested.lapsed.items():

@@ -65,13 +65,19 @@ def plan(**fields: Any) -> Plan:
     return Plan.build(usual | {"time": 2, "settle": 1, "recovery": "60s", "seed": 1} | KILL | fields)
 
 
-def run(folder: Path, ails: str, for_s: float, covered: str = "kill", **fields: Any) -> Outcome:
+def ailing(ails: str, for_s: float, covered: str) -> Toy:
     SHARED.clear()
     claims = [Claim.of("kept", "set-final", workload="set", nemeses=[covered])]
-    service = NodeService(f"{__name__}:Ailing", packages=(), options={"ails": ails, "for_s": for_s})
-    experiment = resolve(plan(**fields))
-    own = experiment.claims if "expect" in fields else claims
-    experiment = replace(experiment, target=Toy("crdt", service, claims, ("set",)), claims=own)
+    return Toy(
+        "crdt", NodeService(f"{__name__}:Ailing", packages=(), options={"ails": ails, "for_s": for_s}), claims, ("set",)
+    )
+
+
+def run(folder: Path, ails: str, for_s: float, covered: str = "kill", **fields: Any) -> Outcome:
+    target = {"name": f"{__name__}:ailing", "ails": ails, "for_s": for_s, "covered": covered}
+    experiment = resolve(plan(target=target, **fields))
+    if "expect" not in fields:
+        experiment = replace(experiment, claims=experiment.target.claims)
     return record_and_judge(experiment, RunFolder.create(folder, "ailing", 1))
 
 
@@ -126,7 +132,7 @@ def test_a_healthy_system_is_asked_little(tmp_path: Path) -> None:
 def test_writes_that_hang_on_one_node_fail_although_reads_and_the_other_node_work(tmp_path: Path) -> None:
     [anomaly] = claim(run(tmp_path, "hangs", 3600), "works-again").anomalies
     assert (anomaly.type, anomaly.details) == ("no-answer", {"node": "n2", "operation": "add"})
-    assert anomaly.message.startswith("add of key 0: 2 nodes before, 1 now (n2: ")
+    assert anomaly.message.startswith("add of key 0: 2 nodes before, 1 now, 0 of ")
 
 
 @pytest.mark.system
@@ -138,7 +144,7 @@ def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
     outcome = run(tmp_path, "hangs on 3", 3600, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
     checked = claim(outcome, "works-again")
     assert checked.verdict is expected
-    assert all(one.message.startswith("add of key 3: 2 nodes before, 1 now (n2: ") for one in checked.anomalies)
+    assert all(one.message.startswith("add of key 3: 2 nodes before, 1 now, 0 of ") for one in checked.anomalies)
 
 
 @pytest.mark.system
@@ -155,7 +161,7 @@ def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
 def test_writes_that_one_node_no_longer_serves_fail(tmp_path: Path) -> None:
     [anomaly] = claim(run(tmp_path, "refuses", 3600), "works-again").anomalies
     assert (anomaly.type, anomaly.details) == ("reduced-service", {"nodes": ["n2"], "operation": "add"})
-    assert "2 nodes before, 1 now (n2: " in anomaly.message and "read-only" in anomaly.message
+    assert "2 nodes before, 1 now, 0 of " in anomaly.message and "read-only" in anomaly.message
 
 
 @pytest.mark.system

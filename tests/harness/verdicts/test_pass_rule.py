@@ -191,17 +191,17 @@ def test_a_service_must_not_stop_for_good(f: str, since: int, node: str, error: 
     ("type", "error", "words"),
     [
         (FAIL, "read-only for maintenance", "read-only for maintenance"),
-        (FAIL, {"type": "refused", "status": 409}, "(refused, status 409)"),
-        (INFO, {"type": "http", "status": 429, "text": "slow down"}, "(http, status 429: slow down)"),
+        (FAIL, {"type": "refused", "status": 409}, "30 like refused, status 409"),
+        (INFO, {"type": "http", "status": 429, "text": "slow down"}, "http, status 429: slow down"),
     ],
 )
 def test_refusals_that_end_are_named_and_are_no_outage(type: Type, error: Any, words: str) -> None:
     tested = judge.run_evidence(
         stopping("write", 2, "web1", type, error).op(40, "web1", f="write").history(), (), APPLICATION
     )
-    verdict, why = rule.decide(Verdict.PASS, "nothing was found", tested, needs_service=True)
+    verdict, _ = rule.decide(Verdict.PASS, "nothing was found", tested, needs_service=True)
     assert (verdict, tested.is_outage) == (Verdict.PASS, False)
-    assert "the system refused 30 of 31 requests" in why and words in why
+    assert "30 of 32 requests" in tested.refusals and words in tested.refusals
 
 
 @pytest.mark.parametrize(
@@ -217,19 +217,19 @@ def test_refusals_are_the_first_reason_why_too_little_was_tested() -> None:
     script = stopping("write", 2, "web1", FAIL, "too many requests").fault("kill-1", 9, 9.9, ["web2"])
     assert why_not(script, "kill").startswith("too little was tested for a pass: no write succeeded from 2.0 s")
     why = why_not(script.op(40, "web1", f="write"), "kill", planned=Planned(scripted=["kill-1", "kill-2"]))
-    assert why.startswith("too little was tested for a pass: the system refused 30 of 31 requests")
+    assert why.startswith("too little was tested for a pass: outside the faults, the servers answered")
     assert "lower the workload's `rate`" in why
 
 
-def test_an_election_and_a_replica_are_not_named() -> None:
-    script = Script().phase("heal", 10).steady(0, 10, ["web1"])
-    for number in range(100):
-        script.op(5 + number / 1000, "web1", FAIL, f="write", error="no leader").op(
-            number / 10, "web2", FAIL, error="no"
-        )
-    for number in range(200):
-        script.op(6 + number / 100, "web1", f="write")
+def test_only_the_errors_of_running_servers_outside_the_faults_are_quoted() -> None:
+    script = Script().phase("heal", 10).steady(0, 10, ["web1"]).fault("kill-1", 2, 3, ["web1"])
+    script.op(2.5, "web1", FAIL, error="during the fault").op(4, "web1", INFO, error=TIMEOUT)
+    script.op(5, "web1", FAIL, error={"type": "not-sent"})
     assert not judge.run_evidence(script.history(), (), APPLICATION).refusals
+    for number in range(5):
+        script.op(6 + number / 10, "web1", FAIL, error={"status": 500, "text": f"segment {number} not found"})
+    quoted = judge.run_evidence(script.history(), (), APPLICATION).refusals
+    assert quoted.endswith("(5 like status 500: segment 0 not found)")
 
 
 def test_final_reads_do_not_replace_reads_under_load() -> None:

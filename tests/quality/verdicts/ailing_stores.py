@@ -113,7 +113,7 @@ class Store(Node):
             await asyncio.sleep(0 if since_s is None else 0.05)
         finally:
             IN_FLIGHT.pop()
-        self._fail(has_rival and since_s is not None, "could not serialize access")
+        self._fail(has_rival and since_s is not None, "could not serialize access", 30)
 
     def slow_replica_and_one_key(self, body: Body, since_s: float | None) -> None:
         self._fail(self.name == "n3" and body["type"] == "write", "read-only")

@@ -60,12 +60,13 @@ def test_a_plan_can_accept_few_successes() -> None:
     ("f", "error"),
     [
         ("txn", {"type": "postgresql", "code": "40001", "text": "konnte Zugriff nicht ausführen"}),
-        ("txn", {"type": "other", "text": "Write conflict, please retry"}),
+        ("txn", {"type": "mongodb", "code": 112}),
+        ("txn", "conflict"),
+        ("txn", {"code": 30}),
         ("txn", {"type": "postgresql", "code": "HYT00", "text": "Timeout trying to lock table"}),
         ("txn", {"type": "postgresql", "code": "90131", "text": "Concurrent update in table"}),
         ("txn", {"type": "mysql", "code": 3101, "text": "Plugin instructed the server to rollback"}),
         ("write", {"status": 429}),
-        ("write", {"code": 11, "text": "rate limit exceeded"}),
         ("write", {"status": 409}),
         ("cas", {"current": 3}),
         ("dequeue", "empty"),
@@ -77,7 +78,7 @@ def test_refusals_that_a_correct_system_gives_do_not_count(f: str, error: Any) -
 
 
 def test_conflicts_do_not_excuse_a_handful_of_commits() -> None:
-    assert "only 6 of 600" in coverage.describe_few_successes(load("deadlock", one_in=100).history(), USUAL)
+    assert "only 6 of 600" in coverage.describe_few_successes(load("conflict", one_in=100).history(), USUAL)
 
 
 def test_a_fault_explains_the_failures_after_it_but_not_those_before() -> None:

@@ -1,7 +1,6 @@
 """Every defect and every awkward trait of `stores`, crossed with the bundled workloads and each kind of arrivals."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from itertools import product
 from pathlib import Path
 from random import Random
@@ -67,10 +66,11 @@ def judged(folder: Path, workload: str, store: dict[str, Any], **fields: Any) ->
     claim, options = WORKLOADS[workload]
     lasts_s = LOAD_S if store.get("beginning") == "last-fault" else 1
     script = [{"at": stores.MOVE_S - 0.5, "lasts": lasts_s, "partition": {"targets": ["n1"]}}]
-    usual = {"target": "raft", "nodes": 3, "concurrency": 3, "time": LOAD_S, "timeout": 0.2, "settle": 1, "seed": 1}
+    target = {"name": f"{stores.__name__}:target", "store": store}
+    usual = {"target": target, "nodes": 3, "concurrency": 3, "time": LOAD_S, "timeout": 0.2, "settle": 1, "seed": 1}
     usual |= {"script": [] if store.get("beginning") == "requests" else script, "expect": [claim]}
     usual["workload"] = {"name": workload, "rate": 40, **options, **fields.pop("options", {})}
-    experiment = replace(resolve(Plan.build(usual | fields)), target=stores.target(store))
+    experiment = resolve(Plan.build(usual | fields))
     outcome = record_and_judge(experiment, RunFolder.create(folder, "generated", 1))
     assert not outcome.problem
     return outcome.claims
@@ -275,8 +275,8 @@ def test_a_node_that_first_refuses_a_probe_must_serve_again(
 ) -> None:
     store = {"effect": "refuses", "extent": "node-writes", "began_s": LOAD_S + 0.7, "lasts_s": lasts_s}
     data, recovery = judged(tmp_path, workload, store, expect=expectations(workload, True, 30), **faults)
-    expected = (Verdict.PASS, Verdict.PASS) if lasts_s < 30 else (Verdict.INCONCLUSIVE, Verdict.FAIL)
-    assert (data.verdict, recovery.verdict) == expected, recovery.why
+    expected = Verdict.PASS if lasts_s < 30 else Verdict.INCONCLUSIVE  # the defect needs no fault, so none is blamed
+    assert (data.verdict, recovery.verdict, data.is_outage) == (expected, expected, lasts_s > 30), recovery.why
 
 
 def judged_after_a_slow_start(folder: Path, workload: str, store: dict, fault_s: int, **fields: Any) -> ClaimVerdict:

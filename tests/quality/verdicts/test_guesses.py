@@ -30,30 +30,15 @@ from tests.support.observations import Script
 @pytest.mark.parametrize(
     "error",
     [
-        "too many open files",
-        "Disk quota exceeded",
-        "cannot deserialize the request",
-        "the account is locked",
-        "syntax error near ON CONFLICT",
-        "internal error, not a conflict",
-        "broken: throttled=0",
+        "Write conflict",
+        "rate limit exceeded",
+        {"type": "redis", "code": 112},
         {"status": 500, "text": '{"error":"bug","conflicts":[]}'},
         {"type": "os", "code": 30, "text": "Read-only file system"},
     ],
 )
 def test_an_error_that_resembles_contention_excuses_nothing(error: Any) -> None:
     assert verdict_on(load(error), USUAL).verdict is Verdict.INCONCLUSIVE
-
-
-@pytest.mark.parametrize(
-    ("error", "one_in", "is_assumed"),
-    [("Write conflict", 12, True), ("Write conflict", 2, False), ("conflict", 12, False), ({"code": 30}, 12, False)],
-)
-def test_a_pass_that_rests_on_the_words_of_errors_says_so(error: Any, one_in: int, is_assumed: bool) -> None:
-    claim = verdict_on(load(error, one_in=one_in), USUAL)
-    assert claim.verdict is Verdict.PASS
-    assert ("assumed from their words" in claim.why) == is_assumed
-    assert ("assumed from their words" in judged_run._caveats(claim)) == is_assumed
 
 
 @pytest.mark.parametrize(
@@ -78,7 +63,7 @@ def test_a_pass_quotes_an_answer_that_may_be_a_timeout(
     claim = verdict_on(script, USUAL)
     assert claim.verdict is Verdict.PASS
     assert (f"on n2 was assumed to be an answer, not a timeout: {error}" in claim.why) == is_assumed
-    assert bool(judged_run._caveats(claim)) == is_assumed
+    assert ("assumed" in judged_run._caveats(claim)) == is_assumed
 
 
 def exits(*endings: tuple[int, str]) -> Script:

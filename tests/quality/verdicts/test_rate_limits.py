@@ -60,8 +60,7 @@ def test_a_limit_that_never_ends_is_an_outage(tmp_path: Path, limit: str, worklo
 def test_a_pass_names_the_refusals(tmp_path: Path, store: dict[str, Any]) -> None:
     [claim] = judged(tmp_path, "read-write", store, options={"rate": 100}, script=[])
     assert claim.verdict is Verdict.PASS, claim.why
-    assert "; the system refused " in claim.why
-    assert (stores.TOO_MANY if "quota" in store else stores.READ_ONLY) in claim.why
+    assert (stores.TOO_MANY if "quota" in store else stores.READ_ONLY) in claim.coverage["refusals"]
 
 
 @pytest.mark.system
@@ -98,7 +97,6 @@ def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: int,
     fields = {"script": script, "time": 14, "timeout": 2, "arrivals": "adaptive", "concurrency": 9}
     [claim] = judged(tmp_path, "read-write", {"stalled_s": [2, back_s]}, **fields)
     assert claim.is_outage is is_outage, claim.why
-    assert ("nothing was served from " in claim.why) is is_outage
 
 
 def executed(folder: Path, command: str, store: dict[str, Any], seed: int) -> tuple[int, str]:

@@ -36,9 +36,11 @@ def run(folder: Path, ailment: str, workload: Any = "read-write", *, target: Any
     """By default, the load ends during the fault, so that only the steps after it can see the ailment."""
     load = {"name": workload} if isinstance(workload, str) else workload
     claim = "strict-serializable" if load["name"] == "append" else "linearizable"
-    usual = {"target": "raft", "nodes": 3, "concurrency": 6, "time": 3.4, "seed": 1, "script": [kill(3)]}
+    named = {"name": f"{ailing_stores.__name__}:target", "ailment": ailment or "nothing"}
+    usual = {"target": named, "nodes": 3, "concurrency": 6, "time": 3.4, "seed": 1, "script": [kill(3)]}
     usual |= {"workload": {"rate": 30, "keys": 4, **load}, "expect": [claim, "works-again"], "patience": PATIENCE_S}
-    experiment = replace(resolve(Plan.build(usual | fields)), target=target or ailing_stores.target(ailment))
+    experiment = resolve(Plan.build(usual | fields))
+    experiment = replace(experiment, target=target) if target else experiment
     outcome = record_and_judge(experiment, RunFolder.create(folder, "ailing", 1))
     assert not outcome.problem
     return outcome
@@ -60,9 +62,9 @@ def assert_pass(outcome: Outcome) -> None:
     ("ailment", "workload", "words"),
     [
         ("locked-keys", "read-write", ["write of key 1: 3 nodes before, 0 now", "the key is locked"]),
-        ("dead-connections", "read-write", ["under load: all served before, ", "(n2, n3: ", "connection is closed"]),
-        ("one-in-five-hangs", "read-write", ["under load: all served before, ", "timeout"]),
-        ("no-coordinator", "append", ["writing txn under load: all served before, ", "transaction conflict"]),
+        ("dead-connections", "read-write", ["under load: 0 of ", "(n2, n3: ", "connection is closed"]),
+        ("one-in-five-hangs", "read-write", ["under load: 0 of ", "timeout"]),
+        ("no-coordinator", "append", ["writing txn under load: 0 of ", "transaction conflict"]),
         ("growing-errors", "read-write", ["under load: ", "unavailable"]),
         ("failing-leader", "read-write", ["under load: ", "connection is closed"]),
     ],
@@ -77,12 +79,13 @@ def test_a_lasting_partial_failure_is_an_outage(
     assert_outage(run(tmp_path, ailment, workload, seed=seed, script=script, time=time, patience=patience_s), *words)
 
 
-def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "recovery-when-idle", time=9)
-    assert_outage(outcome, "all served before, none now", "recovering")
+@pytest.mark.parametrize("time", [3.8, 9])
+def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Path, time: float) -> None:
+    outcome = run(tmp_path, "recovery-when-idle", time=time)
+    assert_outage(outcome, "under load", "recovering")
     assert outcome.history
-    [shortfall] = markers(outcome.history, recovery.SHORTFALL)
-    assert shortfall.time == phase_marks(outcome.history)["settle"].time
+    times_ns = {shortfall.time for shortfall in markers(outcome.history, recovery.SHORTFALL)}
+    assert times_ns == {phase_marks(outcome.history)["settle"].time}
 
 
 @pytest.mark.parametrize(
@@ -108,11 +111,7 @@ def test_conflicts_that_need_a_rival_are_no_outage(tmp_path: Path) -> None:
 def test_a_lock_of_the_load_is_released_for_its_probe(tmp_path: Path) -> None:
     load = {"name": "lock", "keys": 1}
     _, works_again = run(tmp_path, "no-acquire-on-one-node", load, script=[kill(3, node="n2")]).claims
-    assert works_again.verdict is Verdict.FAIL and "acquire of key 0: 3 nodes before, 2 now (n3: " in works_again.why
-
-
-def test_an_error_of_the_load_names_its_keys(tmp_path: Path) -> None:
-    assert_outage(run(tmp_path, "locked-keys", time=9), "write under load", "only on key 1 and 2")
+    assert works_again.verdict is Verdict.FAIL and "acquire of key 0: 3 nodes before, 2 now, 0 of " in works_again.why
 
 
 def test_an_outage_quotes_the_error_that_remains(tmp_path: Path) -> None:
@@ -125,9 +124,9 @@ def test_an_outage_quotes_the_error_that_remains(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("ailment", "workload", "words"),
     [
-        ("one-key-on-one-node", "lock", "acquire of key 1: 3 nodes before, 2 now (n3: "),
+        ("one-key-on-one-node", "lock", "acquire of key 1: 3 nodes before, 2 now, 0 of "),
         ("no-cas-on-one-node", {"name": "register", "mix": {"read": 9, "write": 9, "cas": 1}}, "cas of key 0: 3 nodes"),
-        ("one-key-on-one-node", "read-write", "write of key 1: 3 nodes before, 2 now (n3: "),
+        ("one-key-on-one-node", "read-write", "write of key 1: 3 nodes before, 2 now, 0 of "),
     ],
     ids=["one lock", "a rare compare-and-set", "one key"],
 )
@@ -163,10 +162,8 @@ def test_an_awkward_store_passes(tmp_path: Path, ailment: str, workload: str, ti
     assert_pass(run(tmp_path, ailment, workload, time=time, seed=seed, patience=90))
 
 
-def test_a_pass_quotes_an_error_that_it_could_not_compare(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "dead-connections", script=[kill(0.25, 3)], time=3, seed=2, patience=90)
-    assert_pass(outcome)
-    assert "too few requests preceded the first fault" in outcome.claims[0].why
+def test_a_fault_at_the_start_of_the_load_is_compared_with_a_control_run(tmp_path: Path) -> None:
+    assert_outage(run(tmp_path, "dead-connections", script=[kill(0.25, 3)], time=3, seed=2), "without faults")
 
 
 @pytest.mark.parametrize("time", [3.4, 10])
@@ -178,7 +175,7 @@ def test_the_idle_clients_of_the_load_do_not_block_the_probes(tmp_path: Path, ti
 @pytest.mark.parametrize("declares", [False, True])
 def test_only_a_target_with_unknown_roles_is_probed_before_the_load(tmp_path: Path, declares: bool) -> None:
     target = replace(ailing_stores.target("one-key-on-one-node"), every_node_serves=declares)
-    outcome = run(tmp_path, "", target=target)
+    outcome = run(tmp_path, "one-key-on-one-node", target=target)
     assert_outage(outcome, "write of key 1: ", "(n3: ")
     assert outcome.history
     assert any(process in PROBING for process in outcome.history.column("process")) is not declares
@@ -273,7 +270,7 @@ def test_a_kind_that_only_a_probe_has_tried_works_from_the_reply_of_that_probe(t
 def test_a_refusal_is_no_longer_justified_once_another_node_has_served(tmp_path: Path) -> None:
     """An acquire that never ends may hold the lock, until a probe has acquired it."""
     outcome = run(tmp_path, "lost-acquire", {"name": "lock", "keys": 1}, concurrency=3, script=[kill(1, 2)], time=2)
-    assert "acquire of key 0: 3 nodes before, 2 now (n1: " in outcome.claims[1].why
+    assert "acquire of key 0: 3 nodes before, 2 now, 0 of " in outcome.claims[1].why
 
 
 def test_a_run_of_an_earlier_release_keeps_its_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,209 @@
+# mypy: disallow-any-explicit
+"""The control run: a run's load once more, without its faults. A fault is blamed only for what that does not show.
+
+It is made only if a verdict depends on it: for a shortfall after the faults, or for a violation that a call which the
+simulator refused may explain (`refused_calls`). Its figures are stored with the run, so `check` agrees with the run.
+"""
+
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from math import ceil
+from pathlib import Path
+from typing import NamedTuple
+
+from splitbrain.harness.basics.errors import HarnessError
+from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.contracts.abilities import NOISE_OPTIONS, is_noisy
+from splitbrain.harness.contracts.checker import NO_CLAIM, Expectation
+from splitbrain.harness.documents import reading
+from splitbrain.harness.documents.run_files import ComparedShortfall, ControlDocument
+from splitbrain.harness.history.events import WORKS_AGAIN
+from splitbrain.harness.history.faults import load_end_ns
+from splitbrain.harness.plans.experiment import Experiment
+from splitbrain.harness.plans.loads import forms_of
+from splitbrain.harness.plans.plan import Plan, PluginSpec
+from splitbrain.harness.running import refused_calls
+from splitbrain.harness.running.outcome import Outcome
+from splitbrain.harness.running.withdrawals import RecordedRun, Verdicts, withdrawn
+from splitbrain.harness.verdicts import comparison, recovery
+from splitbrain.harness.verdicts.attempts import Reply
+from splitbrain.harness.verdicts.comparison import RecordedLoad, Request
+from splitbrain.harness.verdicts.judge import ClaimVerdict, is_cut_off
+from splitbrain.harness.verdicts.recovery import Counts, Shortfall
+
+type Execute = Callable[[Plan], AbstractContextManager[Outcome]]
+"""Executes and judges a plan. The run's directory exists within the `with` block."""
+
+_NOT_COMPARED = "the load could not be repeated without faults, so they are not blamed for its shortfall"
+
+_ROUNDING_S = 30
+"""The length of a control run is a multiple of this, so that runs with similar lengths share one."""
+
+_SHARED_MAX = 4
+"""The control runs that a process remembers. Each may have some ten thousand requests."""
+
+
+class _Control(NamedTuple):
+    """`requests` are those of the load, which ended at `end_ns`."""
+
+    requests: Sequence[Request]
+    end_ns: int
+    refusals: ControlDocument
+
+
+_shared: dict[tuple[Path, str], _Control] = {}
+
+
+def is_needed(outcome: Outcome) -> bool:
+    return _NOT_COMPARED in outcome.notes or refused_calls.needs_control(outcome)
+
+
+def record(outcome: Outcome, execute: Execute) -> None:
+    """Stores the results of the control runs that a run needs. Raises `HarnessError` or `UsageError`."""
+    plan, folder = _without_faults(outcome.experiment.plan), outcome.folder
+    if refused_calls.needs_control(outcome):
+        refused_calls.store_control(folder, _control(plan, execute).refusals)
+    if _NOT_COMPARED in outcome.notes and outcome.history:
+        shortfalls = recovery.shortfalls(outcome.history)
+        age_s = max(shortfall.at_ns for shortfall in shortfalls.values()) / 1e9
+        control = _control(_bare_load(plan, outcome.experiment, age_s), execute)
+        answers = [_answer(event, shortfall, control) for event, shortfall in shortfalls.items()]
+        folder.write(folder.control, json.dumps(answers, indent=1) + "\n")
+
+
+def _without_faults(plan: Plan) -> Plan:
+    return plan.model_copy(update={"nemeses": [], "script": [], "faults": [], "fault_times": {}, "await_failovers": 0})
+
+
+def _bare_load(plan: Plan, experiment: Experiment, age_s: float) -> Plan:
+    """Returns a plan that depends only on the system and the load, and lasts until the system has the given age."""
+    quiet = {name: value for name, value in plan.cluster.options.items() if name not in NOISE_OPTIONS}
+    fields: dict[str, object] = {
+        "cluster": PluginSpec(name=plan.cluster.name, options=quiet),
+        "statements": forms_of(plan, experiment.target),  # or else the seed would choose others
+        "time": _ROUNDING_S * ceil(age_s / _ROUNDING_S),
+        "expect": [NO_CLAIM],
+        "quotas": plan.quotas.model_copy(update={"cpu": None}),
+    }
+    fields |= dict.fromkeys(("seed", "warm_up", "extend", "await_recovery", "settle", "patience", "recovery"), 0)
+    return plan.model_copy(update=fields | {"load_seed": None, "branch": None, "skip": [], "stop_on_violation": False})
+
+
+def _control(plan: Plan, execute: Execute) -> _Control:
+    key = Path.cwd(), plan.model_dump_json()
+    if key not in _shared:
+        with execute(plan) as run:
+            if run.history is None or is_cut_off(run.history):
+                raise HarnessError(run.problem or "it did not reach its end")
+            load, end_ns = RecordedLoad(run.history, run.experiment.workload), load_end_ns(run.history)
+            control = _Control(load.compared(load.between(0, end_ns)), end_ns, refused_calls.control_document(run))
+        if len(_shared) >= _SHARED_MAX:
+            del _shared[next(iter(_shared))]
+        _shared[key] = control
+    return _shared[key]
+
+
+def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShortfall:
+    """The control shows a shortfall if any period of its length is as bad, because a restart shifts timers."""
+    requests = [request for request in control.requests if _is_about(shortfall, request)]
+    if shortfall.is_timeout:
+        requests = [Request(attempt, attempt.reply is Reply.TIMED_OUT) for attempt, _ in requests]
+    periods = [comparison.counts_of(period, shortfall.slow_ns) for period in _periods(requests, shortfall, control)]
+    showing = [counts for counts in periods if counts and _is_as_bad(counts, shortfall)]
+    figure = comparison.figure_of((showing or periods)[-1], shortfall.slow_ns)
+    return {"event": event, "figure": figure, "is_shown": bool(showing)}
+
+
+def _is_about(shortfall: Shortfall, request: Request) -> bool:
+    return request.attempt.kind == shortfall.kind and set(shortfall.keys or ()).issubset(request.attempt.keys)
+
+
+def _periods(requests: Sequence[Request], shortfall: Shortfall, control: _Control) -> Iterator[list[Request]]:
+    """Yields overlapping periods, without the first quarter of the load, in which the system was starting."""
+    first_ns = control.end_ns // 4
+    length_ns = min(max(shortfall.lasted_ns, control.end_ns // 20), control.end_ns - first_ns)
+    for start_ns in reversed(range(control.end_ns - length_ns, first_ns - 1, -length_ns // 4)):
+        yield [request for request in requests if start_ns <= request.attempt.invoked_ns < start_ns + length_ns]
+
+
+def _is_as_bad(counts: Counts, shortfall: Shortfall) -> bool:
+    if shortfall.keys is None:
+        return not comparison.is_worse(shortfall.counts, counts, shortfall.slow_ns)
+    return len(comparison.refusing_nodes(counts)) >= len(shortfall.counts)
+
+
+# The correction of the verdicts.
+
+
+def compared(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:
+    """Judges the run without the shortfalls that are normal for its load, and blames the faults only for the others."""
+    shortfalls = recovery.shortfalls(run.history)
+    affected = [claim for claim in claims if claim.verdict is not Verdict.PASS and _is_about_recovery(claim)]
+    may_pass = all(shortfall.may_be_normal for shortfall in shortfalls.values())
+    if not (shortfalls and affected and (may_pass or any(claim.anomalies for claim in affected))):
+        return Verdicts(claims)
+    if not (recovery.injected_faults(run.history) or is_noisy(run.experiment.plan.cluster.options)):
+        return Verdicts([_unblamed(claim, shortfalls, "the run had no faults") for claim in claims])
+    if (stored := reading.read_if_present(list[ComparedShortfall], run.folder.control)) is None:
+        return Verdicts([_unblamed(claim, shortfalls, _NOT_COMPARED) for claim in claims], [_NOT_COMPARED])
+    answers = [answer for answer in stored if answer["event"] in shortfalls]
+    shown = {answer["event"]: shortfalls[answer["event"]] for answer in answers if answer["is_shown"]}
+    normal = {event: shortfall for event, shortfall in shown.items() if shortfall.may_be_normal}
+    blamed = {shortfall.f for event, shortfall in shortfalls.items() if event not in shown}
+    cleared = {event: shortfall for event, shortfall in shown.items() if shortfall.f not in blamed}
+    again = {claim.id: claim for claim in _judged_without(normal, affected, run)}
+    claims = [_unblamed(again.get(claim.id, claim), cleared, "it does so without faults too") for claim in claims]
+    return Verdicts([_with_figures(claim, shortfalls, answers) for claim in claims])
+
+
+def _is_works_again(claim: ClaimVerdict) -> bool:
+    return Expectation.parse(claim.expect).name.replace("_", "-") == WORKS_AGAIN
+
+
+def _is_about_recovery(claim: ClaimVerdict) -> bool:
+    return claim.is_outage or _is_works_again(claim)
+
+
+def _judged_without(
+    normal: Mapping[int, Shortfall], claims: Sequence[ClaimVerdict], run: RecordedRun
+) -> Iterator[ClaimVerdict]:
+    """A pass names the shortfalls that have remained, as assumptions."""
+    if not normal:
+        return
+    history = run.history.select(row for row, event in enumerate(run.history.column("index")) if event not in normal)
+    assumed = [f"the faults are not blamed for {one}" for one in normal.values() if not one.has_ended]
+    for claim in run.judged_again(claims, history):
+        yield claim.assuming(assumed) if claim.verdict is Verdict.PASS else claim
+
+
+def _unblamed(claim: ClaimVerdict, cleared: Mapping[int, Shortfall], reason: str) -> ClaimVerdict:
+    """Withdraws the violations of `works-again` that concern the operations of these shortfalls."""
+    functions = {shortfall.f for shortfall in cleared.values()}
+    standing = [anomaly for anomaly in claim.anomalies if anomaly.details.get("operation") not in functions]
+    if len(standing) == len(claim.anomalies) or not _is_works_again(claim):
+        return claim
+    if standing:
+        return replace(claim, why=standing[0].message, anomalies=standing)
+    advice = "repair the system, or lower the workload's `rate` if it has a limit"
+    return replace(withdrawn(claim, f"{claim.why}; {reason}. To change that, {advice}"), is_outage=True)
+
+
+def _with_figures(
+    claim: ClaimVerdict, shortfalls: Mapping[int, Shortfall], answers: Sequence[ComparedShortfall]
+) -> ClaimVerdict:
+    """Adds the control's figure wherever a verdict quotes a shortfall."""
+
+    def completed(text: str) -> str:
+        for answer in answers:
+            shortfall = shortfalls[answer["event"]]
+            figures = f"{shortfall.subject}: {shortfall.comparison}"
+            text = text.replace(f"{figures} (", f"{figures}, {answer['figure']} without faults (")
+        return text
+
+    anomalies = [replace(anomaly, message=completed(anomaly.message)) for anomaly in claim.anomalies]
+    coverage = claim.coverage.copy()
+    if "assumptions" in coverage:
+        coverage["assumptions"] = list(map(completed, coverage["assumptions"]))
+    return replace(claim, why=completed(claim.why), anomalies=anomalies, coverage=coverage)

@@ -1,0 +1,218 @@
+"""Compares the requests of a load after the faults with those of the same load without faults.
+
+Only counts are compared: how many requests of each kind failed, and how many were slow. An error's text is never read,
+so a system may word its errors in any way, and change the words.
+
+A run compares itself with the time before its first fault, which only decides how long it waits. What that leaves
+is compared with a control run (`harness.running.control`), by the same function `is_worse`.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from math import sqrt
+from typing import NamedTuple
+
+from splitbrain.harness.contracts.optional_attributes import OfWorkload
+from splitbrain.harness.contracts.workload import HasConditions, probed
+from splitbrain.harness.history.answers import client_answers
+from splitbrain.harness.history.history import History
+from splitbrain.harness.verdicts import attempts
+from splitbrain.harness.verdicts.attempts import Attempt, Reply, function_of
+from splitbrain.harness.verdicts.coverage import true_refusals
+from splitbrain.harness.verdicts.recovery import Counts, Shortfall, injected_faults
+
+SAMPLE_MAX = 2000
+"""The most requests that a run compares at a time. More would only cost time."""
+
+_DEVIATIONS = 3
+"""Chance gives a difference of this many standard deviations about once in a thousand comparisons."""
+
+_TIMES_SLOWER, _SLOW_NS_MIN = 10, 100_000_000
+"""A slow request takes this multiple of what nine in ten needed before the faults, and is long enough to be felt."""
+
+_SLOW_SHARE = 0.02
+"""Any system may have this share of slow requests, as when it collects its garbage."""
+
+_NEIGHBOURS = 20
+"""The requests on each side of a conflict among which a concurrent one is sought."""
+
+
+class Request(NamedTuple):
+    """An attempt of the load. A refusal that the data may justify has not failed."""
+
+    attempt: Attempt
+    has_failed: bool
+
+
+class RecordedLoad:
+    """The requests in a history, and what its workload knows about their conditions."""
+
+    def __init__(self, history: History, workload: object) -> None:
+        self._history = history
+        self._workload = workload
+        self._answers = client_answers(history)
+        self._unconditional = attempts.unconditional_functions(history)
+        self._followed = workload._ledger_of_conditions().conditional if isinstance(workload, HasConditions) else ()
+        self._has_probe = bool(probed(workload))
+
+    @cached_property
+    def before(self) -> list[Request]:
+        """The second half of the load before the first fault. In the first, the system may still have been starting."""
+        fault_ns = min((fault.injected_at_ns for fault in injected_faults(self._history)), default=0)
+        began_ns = min(self._answers.invoked_ns, default=0)
+        sent = self.between((began_ns + fault_ns) // 2, fault_ns, limit=SAMPLE_MAX)
+        return self.compared([request for request in sent if request.attempt.completed_ns < fault_ns])
+
+    def between(self, start_ns: int, end_ns: int | None, *, limit: int = 0) -> list[Request]:
+        """Returns the requests that were sent in a period, or the latest `limit` of them."""
+        requests = []
+        for row in self._answers.between(start_ns, end_ns)[-limit:]:
+            for attempt in attempts.of_rows(self._history, [row]):
+                is_justified = attempt.reply is Reply.DECLINED and self._answers.index[row] in self._true_refusals
+                requests.append(self.request_of(attempt, is_justified=is_justified))
+        return requests
+
+    def request_of(self, attempt: Attempt, *, is_justified: bool) -> Request:
+        """A declined operation with a condition is taken to be right if the workload cannot follow that condition."""
+        f = function_of(attempt.kind)
+        may_be_true = attempt.reply is Reply.DECLINED and f not in self._unconditional and f not in self._followed
+        return Request(attempt, not (attempt.reply is Reply.SERVED or is_justified or may_be_true))
+
+    def compared(self, requests: Sequence[Request]) -> list[Request]:
+        """Leaves out the conflicts that another request explains. Their number depends on every latency."""
+        requests = [one for place, one in enumerate(requests) if not _has_rival(requests, place)]
+        if self._has_probe:
+            return requests
+        # Only a probe could show whether the data justify a refusal. They do not if other nodes serve, and one never.
+        serving = _serving_nodes(requests)
+        return [
+            Request(attempt, has_failed or (bool(serving[attempt.kind]) and attempt.node not in serving[attempt.kind]))
+            for attempt, has_failed in requests
+        ]
+
+    def shortfalls(self, requests: Sequence[Request]) -> Iterator[Shortfall]:
+        """Yields what is worse in some requests than before the faults. Their number need not rule out chance."""
+        for kind, now in _by_kind(self.compared(requests)).items():
+            before = self._kinds_before.get(kind, [])
+            if any(request.attempt.is_ok for request in now):  # a timeout may be short on purpose
+                now = [request for request in now if not request.attempt.has_given_up_early]
+            for slow_ns in (0, *self._slow_ns(kind)):
+                counts, usual = counts_of(now, slow_ns), counts_of(before, slow_ns)
+                if is_worse(counts, usual, slow_ns) or (not slow_ns and _is_new(counts, usual)):
+                    yield _shortfall(kind, now, counts, usual, slow_ns)
+
+    @cached_property
+    def _kinds_before(self) -> Mapping[str, list[Request]]:
+        return _by_kind(self.before)
+
+    def _slow_ns(self, kind: str) -> Iterator[int]:
+        """Yields the time from which a request is slow, unless that is unknown, or the request may wait for data."""
+        served = (request.attempt for request in self._kinds_before.get(kind, ()) if request.attempt.is_ok)
+        latencies_ns = sorted(attempt.took_ns for attempt in served)
+        if latencies_ns and function_of(kind) not in OfWorkload(self._workload).blocking:
+            yield max(_TIMES_SLOWER * latencies_ns[len(latencies_ns) * 9 // 10], _SLOW_NS_MIN)
+
+    @cached_property
+    def _true_refusals(self) -> Collection[int]:
+        return true_refusals(self._history, self._workload)
+
+
+def _by_kind(requests: Iterable[Request]) -> dict[str, list[Request]]:
+    kinds: dict[str, list[Request]] = {}
+    for request in requests:
+        kinds.setdefault(request.attempt.kind, []).append(request)
+    return kinds
+
+
+def _serving_nodes(requests: Iterable[Request]) -> defaultdict[str, set[str]]:
+    nodes: defaultdict[str, set[str]] = defaultdict(set)
+    for attempt, _ in requests:
+        if attempt.reply is Reply.SERVED:
+            nodes[attempt.kind].add(attempt.node)
+    return nodes
+
+
+def _has_rival(requests: Sequence[Request], place: int) -> bool:
+    """Returns whether a request has failed with the code of a conflict while another was in flight."""
+    own, has_failed = requests[place]
+    if not (has_failed and attempts.is_conflict(own.error)):
+        return False
+    others = (other.attempt for other in requests[max(place - _NEIGHBOURS, 0) : place + _NEIGHBOURS])
+    return any(o is not own and o.invoked_ns < own.completed_ns and own.invoked_ns < o.completed_ns for o in others)
+
+
+def _is_bad(request: Request, slow_ns: int) -> bool:
+    return request.attempt.is_ok and request.attempt.took_ns > slow_ns if slow_ns else request.has_failed
+
+
+def counts_of(requests: Iterable[Request], slow_ns: int = 0) -> Counts:
+    """Counts the failures among the requests, or with `slow_ns`, the slow ones among the successes."""
+    counts: dict[str, list[int]] = {}
+    for request in requests:
+        if request.attempt.is_ok or not slow_ns:
+            of_node = counts.setdefault(request.attempt.node, [0, 0])
+            of_node[0] += _is_bad(request, slow_ns)
+            of_node[1] += 1
+    return counts
+
+
+def refusing_nodes(counts: Counts) -> set[str]:
+    return {node for node, (bad, total) in counts.items() if bad == total}
+
+
+def _totals(now: Counts, usual: Counts) -> tuple[int, int, int, int]:
+    """Returns the bad requests and all requests of each side.
+
+    Standbys are left out if both sides have equally many, whichever nodes they are. They would dilute a difference.
+    """
+    standbys = refusing_nodes(now), refusing_nodes(usual)
+    has_standbys = len(standbys[0]) == len(standbys[1]) < min(len(now), len(usual))
+    totals: list[int] = []
+    for counts, left_out in zip((now, usual), standbys, strict=True):
+        kept = [of_node for node, of_node in counts.items() if not (has_standbys and node in left_out)]
+        totals += [sum(bad for bad, _ in kept), sum(total for _, total in kept)]
+    bad, total, usual_bad, usual_total = totals
+    return bad, total, usual_bad, usual_total
+
+
+def is_worse(now: Counts, usual: Counts, slow_ns: int) -> bool:
+    """Returns whether bad requests have doubled or good ones have halved, and chance does not explain that."""
+    bad, total, usual_bad, usual_total = _totals(now, usual)
+    if not (bad and usual_total):
+        return False
+    share, usual_share = bad / total, max(usual_bad / usual_total, _SLOW_SHARE if slow_ns else 0)
+    pooled = (bad + usual_bad) / (total + usual_total)
+    deviation = sqrt(pooled * (1 - pooled) * (1 / total + 1 / usual_total))
+    return share > min(2 * usual_share, (1 + usual_share) / 2) and share - usual_share > _DEVIATIONS * deviation
+
+
+def _is_new(now: Counts, usual: Counts) -> bool:
+    """Returns whether requests fail, although none did. One is reason enough to go on, because it may be rare."""
+    bad, _, usual_bad, _ = _totals(now, usual)
+    return bad > 0 and usual_bad == 0
+
+
+def figure_of(counts: Counts, slow_ns: int) -> str:
+    """Returns a text such as "19 of 600 failed"."""
+    bad, total = sum(bad for bad, _ in counts.values()), sum(total for _, total in counts.values())
+    return f"{bad:,} of {total:,} " + (f"took over {slow_ns / 1e9:.2g} s" if slow_ns else "failed")
+
+
+def _shortfall(kind: str, now: Sequence[Request], counts: Counts, usual: Counts, slow_ns: int) -> Shortfall:
+    bad = [request.attempt for request in now if _is_bad(request, slow_ns)]
+    served = {request.attempt.node for request in now if not request.has_failed}
+    bad = [attempt for attempt in bad if attempt.node in served] or bad  # a standby's error would explain nothing
+    typical_s = sorted(attempt.took_ns for attempt in bad)[len(bad) // 2] / 1e9
+    return Shortfall(
+        f"{kind} under load",
+        f"{figure_of(usual, slow_ns)} before, {figure_of(counts, slow_ns)} now",
+        kind,
+        sorted({attempt.node for attempt in bad}),
+        f"typically {typical_s:.2g} s" if slow_ns else bad[-1].error,
+        bad[0].invoked_ns,
+        bad[-1].invoked_ns,
+        counts,
+        lasted_ns=now[-1].attempt.invoked_ns - now[0].attempt.invoked_ns,
+        slow_ns=slow_ns,
+    )
