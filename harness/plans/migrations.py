@@ -55,8 +55,8 @@ _UNUSED_OPTIONS_REVISION = 6
 _EVERY_NODE_REVISION = 8
 """The first revision in which a run waits for a lagging node even without `extra_reads`."""
 
-_FIXED_PROBES_REVISION = 9
-"""The first revision in which a run records how its system has recovered."""
+_CONTROL_RUN_REVISION = 10
+"""The first revision in which a control run decides whether a system has recovered."""
 
 
 def without_switches(fields: Any) -> Any:
@@ -192,7 +192,7 @@ def recording_of(folder: RunFolder) -> Recording:
     fields = yaml_files.read(folder.plan).value if folder.plan.exists() else {}
     is_early = bool(fields) and revision < _EVERY_NODE_REVISION
     standing = set()
-    if revision < _FIXED_PROBES_REVISION:
+    if revision < _CONTROL_RUN_REVISION:
         standing.add(WORKS_AGAIN)
     if _without_discarded(fields) != fields:
         standing.add(_LOST_WRITES)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from splitbrain.harness.generators import Answer, Context, Generator
-from splitbrain.harness.generators.protocol import NOTHING, Liftable, lift, node
+from splitbrain.harness.generators.protocol import NOTHING, PENDING, Liftable, lift, node
 from splitbrain.harness.history.answers import is_refused_cas
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.recovery.clients import Replies, Wait
@@ -29,7 +29,7 @@ class Continuation:
     It may end once its latest requests have no shortfall, and it has taken the `fewest`. Until the end of `wait`, a
     shortfall only means that the system is not back yet. A last sample then begins afresh, and may take as long again.
 
-    `requests` are those since the heal. `awaited` has the functions to be served, and the requests to wait for each.
+    `requests` are those since the heal. `awaited` has the functions to be served, and how long to wait for a try.
     """
 
     def __init__(
@@ -41,7 +41,7 @@ class Continuation:
         fewest: int = SAMPLE_MIN,
         awaited: Mapping[str, float] | None = None,
     ) -> None:
-        self.taken = 0
+        self._taken = 0
         self.is_over = False
         self._load = load
         self._wait = wait
@@ -49,44 +49,46 @@ class Continuation:
         self._requests = [request for request in requests if request.attempt.node not in removed]
         self._fewest = fewest
         self._awaited = dict(awaited or {})
+        self._tried = dict.fromkeys(self._awaited, 0)
         self._size = SAMPLE_MIN
         self._is_last = False
         self._next_check = 0
         self._shortfalls: dict[tuple[str, int], Shortfall] = {}
-        self.check()
+        self._check()
 
     def take(self, attempt: Attempt, is_served: bool) -> None:
-        """The requests that are still in flight when the load ends are too few to change the result."""
-        if self.is_over:
-            return
-        self.taken += 1
+        """A request that was in flight when the load seemed to be over may still fail, and make it go on."""
+        self._taken += 1
         if attempt.node not in self._removed:
             self._requests.append(self._load.request_of(attempt, is_justified=is_served))
-        if is_served:
-            self._awaited.pop(function_of(attempt.kind), None)
-        if self.taken >= self._next_check or self._wait.left_s <= (-self._wait.allowed_s if self._is_last else 0):
-            self.check()
+        if (f := function_of(attempt.kind)) in self._awaited:
+            self._tried[f] = self._taken
+            if is_served:
+                del self._awaited[f]
+        is_due = self._wait.left_s <= (-self._wait.allowed_s if self._is_last else 0)
+        if self._taken >= self._next_check or (not is_served if self.is_over else is_due):
+            self._check()
 
-    def check(self) -> None:
+    def _check(self) -> None:
         """Compares the latest sample. That reads all of it, so the next check waits until a tenth is new."""
         if not self._is_last:
             self._size = _sample_size(self._requests)
         sample = self._requests if self._is_last else self._requests[-self._size :]
         found = {(one.kind, one.slow_ns): one for one in self._load.shortfalls(sample)}
         self._note(found)
-        self._next_check = self.taken + max(len(sample), SAMPLE_MIN) // 10
+        self._next_check = self._taken + max(len(sample), SAMPLE_MIN) // 10
         if self._is_last:
             is_decided = any(map(_is_clear, found.values())) if found else len(sample) >= self._size
             self.is_over = is_decided or len(sample) >= SAMPLE_MAX * _GAPS or self._wait.left_s <= -self._wait.allowed_s
         elif self._wait.left_s <= 0 and found:
             self._is_last, self._requests, self.is_over = True, [], False
         else:
-            is_awaiting = self.taken < max([self._fewest, *self._awaited.values()])
+            is_awaiting = self._taken < max([self._fewest, *(self._tried[f] + gap for f, gap in self._awaited.items())])
             self.is_over = not found and not (is_awaiting and self._wait.left_s > 0)
 
     def shortfalls(self) -> list[Shortfall]:
-        """Returns the latest state of each shortfall, whether or not it has ended."""
-        return list(self._shortfalls.values())
+        """Returns the latest state of each shortfall. It counts as ended if the workload ran out before the wait."""
+        return [one._replace(has_ended=one.has_ended or not self.is_over) for one in self._shortfalls.values()]
 
     def _note(self, found: Mapping[tuple[str, int], Shortfall]) -> None:
         for subject, earlier in self._shortfalls.items():
@@ -118,7 +120,7 @@ class Continued(Generator):
 
     def op(self, ctx: Context) -> Answer:
         if self.continuation.is_over:
-            return None, None
+            return (None, None) if ctx.free == ctx.threads else (PENDING, self)
         op, load = self.load.op(ctx)
         return op, None if load is None else Continued(self.continuation, load)
 

@@ -7,14 +7,12 @@ A run compares itself with the time before its first fault, which only decides h
 is compared with a control run (`harness.running.control`), by the same function `is_worse`.
 """
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from math import sqrt
 from typing import NamedTuple
 
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
-from splitbrain.harness.contracts.workload import HasConditions, probed
+from splitbrain.harness.contracts.workload import Workload, probed
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.history import History
 from splitbrain.harness.verdicts import attempts
@@ -48,19 +46,20 @@ class Request(NamedTuple):
 class RecordedLoad:
     """The requests in a history, and what its workload knows about their conditions."""
 
-    def __init__(self, history: History, workload: object) -> None:
+    def __init__(self, history: History, workload: Workload) -> None:
         self._history = history
         self._workload = workload
         self._answers = client_answers(history)
         self._unconditional = attempts.unconditional_functions(history)
-        self._followed = workload._ledger_of_conditions().conditional if isinstance(workload, HasConditions) else ()
+        ledger = workload._ledger_of_conditions()
+        self._followed = ledger.conditional if ledger else ()
+        self._fault_ns = min((fault.injected_at_ns for fault in injected_faults(history)), default=None)
         self._has_probe = bool(probed(workload))
 
     @cached_property
     def before(self) -> list[Request]:
         """The second half of the load before the first fault. In the first, the system may still have been starting."""
-        fault_ns = min((fault.injected_at_ns for fault in injected_faults(self._history)), default=0)
-        began_ns = min(self._answers.invoked_ns, default=0)
+        fault_ns, began_ns = self._fault_ns or 0, min(self._answers.invoked_ns, default=0)
         sent = self.between((began_ns + fault_ns) // 2, fault_ns, limit=SAMPLE_MAX)
         return self.compared([request for request in sent if request.attempt.completed_ns < fault_ns])
 
@@ -82,17 +81,22 @@ class RecordedLoad:
     def compared(self, requests: Sequence[Request]) -> list[Request]:
         """Leaves out the conflicts that another request explains. Their number depends on every latency."""
         requests = [one for place, one in enumerate(requests) if not _has_rival(requests, place)]
-        if self._has_probe:
-            return requests
-        # Only a probe could show whether the data justify a refusal. They do not if other nodes serve, and one never.
-        serving = _serving_nodes(requests)
-        return [
-            Request(attempt, has_failed or (bool(serving[attempt.kind]) and attempt.node not in serving[attempt.kind]))
-            for attempt, has_failed in requests
-        ]
+        return self._without_former_owners(requests) if self._has_probe else _with_total_refusals(requests)
+
+    def _without_former_owners(self, requests: Sequence[Request]) -> list[Request]:
+        """A client repeats the release of a lock on the same node, even if the key has moved. The probes judge that."""
+        owners = {(attempt.node, *attempt.keys) for attempt, _ in requests if attempt.reply is Reply.SERVED}
+
+        def is_misdirected(attempt: Attempt) -> bool:
+            has_condition = function_of(attempt.kind) not in self._unconditional
+            return has_condition and not attempt.has_hung and (attempt.node, *attempt.keys) not in owners
+
+        return [request for request in requests if not (request.has_failed and is_misdirected(request.attempt))]
 
     def shortfalls(self, requests: Sequence[Request]) -> Iterator[Shortfall]:
         """Yields what is worse in some requests than before the faults. Their number need not rule out chance."""
+        if self._fault_ns is None:
+            return
         for kind, now in _by_kind(self.compared(requests)).items():
             before = self._kinds_before.get(kind, [])
             if any(request.attempt.is_ok for request in now):  # a timeout may be short on purpose
@@ -110,7 +114,7 @@ class RecordedLoad:
         """Yields the time from which a request is slow, unless that is unknown, or the request may wait for data."""
         served = (request.attempt for request in self._kinds_before.get(kind, ()) if request.attempt.is_ok)
         latencies_ns = sorted(attempt.took_ns for attempt in served)
-        if latencies_ns and function_of(kind) not in OfWorkload(self._workload).blocking:
+        if latencies_ns and function_of(kind) not in self._workload.blocking:
             yield max(_TIMES_SLOWER * latencies_ns[len(latencies_ns) * 9 // 10], _SLOW_NS_MIN)
 
     @cached_property
@@ -125,12 +129,14 @@ def _by_kind(requests: Iterable[Request]) -> dict[str, list[Request]]:
     return kinds
 
 
-def _serving_nodes(requests: Iterable[Request]) -> defaultdict[str, set[str]]:
-    nodes: defaultdict[str, set[str]] = defaultdict(set)
-    for attempt, _ in requests:
-        if attempt.reply is Reply.SERVED:
-            nodes[attempt.kind].add(attempt.node)
-    return nodes
+def _with_total_refusals(requests: Sequence[Request]) -> list[Request]:
+    """The data do not justify a node's refusals if it serves no such operation, and other nodes do."""
+    servers = {(attempt.kind, attempt.node) for attempt, _ in requests if attempt.reply is Reply.SERVED}
+    kinds = {kind for kind, _ in servers}
+    return [
+        Request(attempt, has_failed or (attempt.kind in kinds and (attempt.kind, attempt.node) not in servers))
+        for attempt, has_failed in requests
+    ]
 
 
 def _has_rival(requests: Sequence[Request], place: int) -> bool:

@@ -68,9 +68,8 @@ def plan(**fields: Any) -> Plan:
 def ailing(ails: str, for_s: float, covered: str) -> Toy:
     SHARED.clear()
     claims = [Claim.of("kept", "set-final", workload="set", nemeses=[covered])]
-    return Toy(
-        "crdt", NodeService(f"{__name__}:Ailing", packages=(), options={"ails": ails, "for_s": for_s}), claims, ("set",)
-    )
+    service = NodeService(f"{__name__}:Ailing", packages=(), options={"ails": ails, "for_s": for_s})
+    return Toy("crdt", service, claims, ("set",))
 
 
 def run(folder: Path, ails: str, for_s: float, covered: str = "kill", **fields: Any) -> Outcome:

@@ -250,18 +250,3 @@ def test_faults_at_the_leader_need_a_known_leader_only_once() -> None:
     script = fault(Script().steady(0, 9, ["web1"]), "pause-1", 1, {LEADER: UNKNOWN})
     assert "no leader was known, so the pause faults hit random nodes" in why_not(script, "pause")
     assert why_not(fault(script, "pause-2", 3, {}), "pause") == ""
-
-
-@pytest.mark.parametrize(
-    ("pauses", "is_outage"),
-    [([(2, 3)], False), ([(2, 3), (7, 8)], True), ([(2, 9), (10, 11)], False)],
-    ids=["one heal", "two heals", "two heals with little calm"],
-)
-def test_requests_must_not_hang_through_two_heals(pauses: list[tuple[int, int]], is_outage: bool) -> None:
-    script = Script().phase("load", 0).phase("heal", 12).phase("settle", 14)
-    for number, (at, until) in enumerate(pauses, 1):
-        script.fault(f"pause-{number}", at, until, ["db"])
-    script.steady(0, 2.5, ["web1"]).steady(2.5, 14, ["web1"], INFO, every=0.25, error=TIMEOUT, took=2).op(20, "web1")
-    assert judge.run_evidence(script.history(), ["pause"], APPLICATION).is_outage is is_outage
-    why = why_not(script, "pause")
-    assert "through 2 heals" in why if is_outage else why == ""

@@ -138,7 +138,7 @@ class Store(Node):
     def lost_acquire(self, body: Body, since_s: float | None) -> Any:
         is_acquire = body["from"] is None
         self._fail(since_s is not None and is_acquire and self.name == "n1", "conflict", 22)
-        return asyncio.sleep(3600) if is_acquire and since_s is None and self._now_s() > 0.9 else None
+        return asyncio.sleep(3600) if is_acquire and since_s is None and 0.9 < self._now_s() < 3 else None
 
     def random_aborts(self, body: Body, since_s: float | None) -> None:
         self._fail(0.3, "aborted")
@@ -165,7 +165,9 @@ class Store(Node):
         self._tokens -= 1
 
 
-def target(ailment: str) -> Toy:
+def target(ailment: str) -> Any:
+    if ailment == "pooled":
+        return Pooled(target("nothing"), limit=4)
     VALUES.clear()
     RESTARTS_S.clear()
     return Toy("ailing", NodeService(f"{__name__}:Store", packages=(), options={"ailment": ailment}), (), EVERYTHING)

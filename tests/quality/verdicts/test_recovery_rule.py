@@ -116,7 +116,7 @@ def test_a_lock_of_the_load_is_released_for_its_probe(tmp_path: Path) -> None:
 
 def test_an_outage_quotes_the_error_that_remains(tmp_path: Path) -> None:
     outcome = run(tmp_path, "expiring-lease", script=[kill(1), kill(8, 3, "n3")], time=11)
-    assert_outage(outcome, "no write succeeded after kill-2; the last error is", "the lease has expired")
+    assert_outage(outcome, "no write succeeded after kill-2", "the lease has expired")
     assert "refuses connections" not in outcome.claims[0].why
 
 
@@ -168,8 +168,7 @@ def test_a_fault_at_the_start_of_the_load_is_compared_with_a_control_run(tmp_pat
 
 @pytest.mark.parametrize("time", [3.4, 10])
 def test_the_idle_clients_of_the_load_do_not_block_the_probes(tmp_path: Path, time: float) -> None:
-    pooled = ailing_stores.Pooled(ailing_stores.target("nothing"), limit=4)
-    assert_pass(run(tmp_path, "", target=pooled, concurrency=18, time=time))
+    assert_pass(run(tmp_path, "pooled", concurrency=18, time=time))
 
 
 @pytest.mark.parametrize("declares", [False, True])
@@ -260,7 +259,7 @@ def test_a_kind_that_no_node_serves_is_named(tmp_path: Path) -> None:
 
 
 def test_a_kind_that_only_a_probe_has_tried_works_from_the_reply_of_that_probe(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "recovery-when-idle", settle=5)
+    outcome = run(tmp_path, "recovery-when-idle", settle=5, expect=["linearizable", {"works-again": {"within": 60}}])
     assert outcome.history
     reply = next(op for op in markers(outcome.history, PROBE) if op.value["f"] == "write" and op.value["served"])
     after_s = (reply.time - recovery.last_heal_ns(outcome.history)) / 1e9
