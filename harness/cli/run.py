@@ -2,12 +2,14 @@
 
 import json
 import shlex
+import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from splitbrain.harness.basics.plugins import printed_checker_name
+from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.options import (
     json_option,
@@ -20,6 +22,7 @@ from splitbrain.harness.cli.usage import GroupedCommand
 from splitbrain.harness.terminal.output import echo
 
 if TYPE_CHECKING:
+    from splitbrain.harness.plans.plan import Plan
     from splitbrain.harness.running.outcome import Outcome
 
 
@@ -77,6 +80,9 @@ def command(
         echo(f"note: {note}", err=True)
     with RunProgress(experiment.plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
+        if longer := _plan_for_late_writes(outcome):
+            shutil.rmtree(outcome.folder.path, ignore_errors=True)  # its report would call them lost
+            outcome = execute(resolve(longer), runs_root, live, with_replay=False)
     outcome = explained(outcome)
     without_faults = _without_faults(outcome, target)
     if as_json:
@@ -89,6 +95,17 @@ def command(
             violated = printed_checker_name(stopped["claim"])
             echo(f"  the load was stopped after {stopped['event']:,} events: {violated} was violated")
     return outcome.verdict.exit_code
+
+
+def _plan_for_late_writes(outcome: Outcome) -> Plan | None:
+    """Returns the plan with a longer wait, if that is all that a failed run lacked, and the user has set no limit."""
+    plan = outcome.experiment.plan
+    if outcome.verdict is not Verdict.FAIL or plan.recovery or plan.patience is not None:
+        return None
+    from splitbrain.harness.failures.findings import is_reduction_enabled
+    from splitbrain.harness.running.run import plan_with_enough_time
+
+    return plan_with_enough_time(outcome) if is_reduction_enabled(plan) else None
 
 
 def _without_faults(outcome: Outcome, target: str | None) -> str:

@@ -418,6 +418,12 @@ def _ends_of_waits_ns(experiment: Experiment, history: History) -> dict[str, int
     return ends_ns
 
 
+def time_to_settle_s(history: History) -> float:
+    """Returns the time from the last heal to the round of final reads that counts, or 0 if there is none."""
+    marks = faults.phase_marks(history)
+    return (marks["final"].time - marks["settle"].time) / 1e9 if "final" in marks else 0
+
+
 def _time_waited(waited_ns: int) -> str:
     return f"splitbrain waited {waited_ns / 1e9:.0f} s for the system to settle"
 

@@ -42,6 +42,8 @@ from splitbrain.harness.interpreter import clients
 from splitbrain.harness.observers.network import Unconnected, is_about_data
 from splitbrain.harness.plans import capacity
 from splitbrain.harness.plans.experiment import Experiment, patience_s
+from splitbrain.harness.plans.loads import default_patience_s
+from splitbrain.harness.recovery.settling import time_to_settle_s
 from splitbrain.harness.running import corrections, maelstrom, refused_calls, withdrawals
 from splitbrain.harness.running.outcome import Outcome, heal_failures, with_node_errors
 from splitbrain.harness.running.withdrawals import RecordedRun, Verdicts
@@ -254,6 +256,8 @@ def with_warnings(outcome: Outcome) -> Outcome:
         found["denials"] = coverage.describe_denials(outcome.history)
     if outcome.history and (answer := unknown_leader(outcome.history)):
         found["leader"] = f"the answer to `leader` was {answer!r}, which names no node: {_LEADER_REMEDY}"
+    if outcome.history and outcome.verdict is Verdict.PASS:
+        found["delay"] = _unusual_delay(experiment, outcome.history)
     if experiment.scenario:
         found |= _withheld_variables(folder)
     is_mute = not outcome.stats.get("ok")
@@ -269,6 +273,13 @@ def with_warnings(outcome: Outcome) -> Outcome:
     if not warnings:
         return outcome
     return replace(outcome, notes=[*outcome.notes, *warnings.values()], stats={**outcome.stats, "warnings": warnings})
+
+
+def _unusual_delay(experiment: Experiment, history: History) -> str:
+    usual_s = default_patience_s(experiment.target.recovery_s, experiment.plan.settle)
+    if (delay_s := time_to_settle_s(history)) < usual_s + 1:  # the last round of a usual wait begins just after it
+        return ""
+    return f"the final reads were right only {delay_s:.0f} s after the faults: to forbid that delay, set `--recovery`"
 
 
 def basis_of_failure(experiment: Experiment, verdicts: Iterable[ClaimVerdict]) -> str:

@@ -67,8 +67,9 @@ def record(outcome: Outcome, execute: Execute) -> None:
         refused_calls.store_control(folder, _control(plan, execute).refusals)
     if _NOT_COMPARED in outcome.notes and outcome.history:
         shortfalls = recovery.shortfalls(outcome.history)
-        age_s = max(shortfall.at_ns for shortfall in shortfalls.values()) / 1e9
-        control = _control(_bare_load(plan, outcome.experiment, age_s), execute)
+        # The system was idle while it waited for a probe, so that time need not be repeated under load.
+        ends_ns = (one.at_ns if one.keys is None else plan.time * 1e9 + one.lasted_ns for one in shortfalls.values())
+        control = _control(_bare_load(plan, outcome.experiment, max(ends_ns) / 1e9), execute)
         answers = [_answer(event, shortfall, control) for event, shortfall in shortfalls.items()]
         folder.write(folder.control, json.dumps(answers, indent=1) + "\n")
 
@@ -77,13 +78,13 @@ def _without_faults(plan: Plan) -> Plan:
     return plan.model_copy(update={"nemeses": [], "script": [], "faults": [], "fault_times": {}, "await_failovers": 0})
 
 
-def _bare_load(plan: Plan, experiment: Experiment, age_s: float) -> Plan:
-    """Returns a plan that depends only on the system and the load, and lasts until the system has the given age."""
+def _bare_load(plan: Plan, experiment: Experiment, load_s: float) -> Plan:
+    """Returns a plan that depends only on the system and the load, and lasts at least `load_s`."""
     quiet = {name: value for name, value in plan.cluster.options.items() if name not in NOISE_OPTIONS}
     fields: dict[str, object] = {
         "cluster": PluginSpec(name=plan.cluster.name, options=quiet),
         "statements": forms_of(plan, experiment.target),  # or else the seed would choose others
-        "time": _ROUNDING_S * ceil(age_s / _ROUNDING_S),
+        "time": _ROUNDING_S * ceil(max(load_s, plan.time) / _ROUNDING_S),
         "expect": [NO_CLAIM],
         "quotas": plan.quotas.model_copy(update={"cpu": None}),
     }
