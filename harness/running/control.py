@@ -41,6 +41,9 @@ _NOT_COMPARED = "the load could not be repeated without faults, so they are not 
 _ROUNDING_S = 30
 """The length of a control run is a multiple of this, so that runs with similar lengths share one."""
 
+_START_SHARE = 4
+"""The first quarter of a control run is left out, because the system was starting."""
+
 _SHARED_MAX = 4
 """The control runs that a process remembers. Each may have some ten thousand requests."""
 
@@ -111,9 +114,13 @@ def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShor
     requests = [request for request in control.requests if _is_about(shortfall, request)]
     if shortfall.is_timeout:
         requests = [Request(attempt, attempt.reply is Reply.TIMED_OUT) for attempt, _ in requests]
-    periods = [comparison.counts_of(period, shortfall.slow_ns) for period in _periods(requests, shortfall, control)]
-    showing = [counts for counts in periods if counts and _is_as_bad(counts, shortfall)]
-    figure = comparison.figure_of((showing or periods)[-1], shortfall.slow_ns)
+    requests = [request for request in requests if request.attempt.invoked_ns >= control.end_ns // _START_SHARE]
+    whole = comparison.counts_of(requests, shortfall.slow_ns)
+    periods = (comparison.counts_of(period, shortfall.slow_ns) for period in _periods(requests, shortfall, control))
+    # A good period is "as bad" only if it is too short to tell. All of them together may be long enough.
+    bad_periods = [counts for counts in periods if any(bad for bad, _ in counts.values())]
+    showing = next((counts for counts in (whole, *bad_periods) if counts and _is_as_bad(counts, shortfall)), None)
+    figure = comparison.figure_of(showing or whole, shortfall.slow_ns)
     return {"event": event, "figure": figure, "is_shown": bool(showing)}
 
 
@@ -122,10 +129,9 @@ def _is_about(shortfall: Shortfall, request: Request) -> bool:
 
 
 def _periods(requests: Sequence[Request], shortfall: Shortfall, control: _Control) -> Iterator[list[Request]]:
-    """Yields overlapping periods, without the first quarter of the load, in which the system was starting."""
-    first_ns = control.end_ns // 4
-    length_ns = min(max(shortfall.lasted_ns, control.end_ns // 20), control.end_ns - first_ns)
-    for start_ns in reversed(range(control.end_ns - length_ns, first_ns - 1, -length_ns // 4)):
+    """Yields overlapping periods of the sample's length. A minimum length keeps their number small."""
+    length_ns = max(shortfall.lasted_ns, control.end_ns // 20)
+    for start_ns in range(control.end_ns - length_ns, control.end_ns // _START_SHARE, -length_ns // 4):
         yield [request for request in requests if start_ns <= request.attempt.invoked_ns < start_ns + length_ns]
 
 
