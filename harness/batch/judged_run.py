@@ -41,7 +41,7 @@ from splitbrain.harness.running import corrections
 from splitbrain.harness.running.assessment import basis_of_failure, warnings_of
 from splitbrain.harness.running.cache import reusing_recordings
 from splitbrain.harness.running.outcome import Outcome
-from splitbrain.harness.running.run import Launch, launch, record_and_judge
+from splitbrain.harness.running.run import Launch, launch, plan_with_enough_time, record_and_judge
 from splitbrain.harness.running.withdrawals import RecordedRun
 from splitbrain.harness.test_output.logs import causes_of
 from splitbrain.harness.test_output.results import TESTS_MARKER
@@ -132,6 +132,8 @@ class Job:
         subjects: If given, the run may count towards a fix, so its objections are collected. Each item makes one
             expectation a regression test, and is its failure or the subject of that failure.
         overrun_s: The CPU time at which a simulation is ended. It counts, but is inconclusive without a violation.
+        may_wait_longer: Whether the user has set no deadline, so that a run with enough time replaces one whose writes
+            were only late.
         is_measuring: Whether every command repeats the run, so that its recording is cached.
         has_report: Whether a saved run gets its report and its finding. `splitbrain report` can add them later.
         reports_progress: Whether the run tells its phases to `Runner.follow`.
@@ -146,6 +148,7 @@ class Job:
     study: Study | None = None
     subjects: Sequence[KnownFailure | str] | None = None
     overrun_s: float = math.inf
+    may_wait_longer: bool = False
     is_measuring: bool = False
     has_report: bool = True
     reports_progress: bool = False
@@ -219,16 +222,20 @@ def _run_and_judge(job: Job, runs_root: Path | None, cpu_limit_s: float) -> Judg
 def _executed(
     job: Job, runs_root: Path | None, cpu_limit_s: float
 ) -> Iterator[tuple[Launch, Observer | None, Outcome, bool]]:
-    """Yields a finished run, as `_limited` describes it. A run is repeated if `_corrected` asks for that."""
+    """Yields a finished run, as `_limited` describes it. A run is repeated if it was spoiled, or lacked time."""
     expects = job.plan.expect if job.expects is None else job.expects
     attempt: Plan | None = job.plan.model_copy(update={"expect": list(expects)})
+    may_wait_longer = job.may_wait_longer
     while attempt:
         with launch(resolve(attempt), runs_root) as run:
             observer = job.observe(run.experiment) if job.observe else None
             if observer:
                 run.experiment = observer.experiment
             outcome, is_cut_off = _limited(run, cpu_limit_s, _Reporter() if job.reports_progress else None)
-            if not (attempt := _corrected(attempt, outcome)):
+            attempt = _corrected(attempt, outcome)
+            if not attempt and may_wait_longer:
+                attempt, may_wait_longer = plan_with_enough_time(outcome), False
+            if not attempt:
                 yield run, observer, outcome, is_cut_off
 
 

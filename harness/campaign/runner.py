@@ -24,7 +24,14 @@ from splitbrain.harness.campaign.results import LAST_FAILURE, findings, undecide
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Findings
-from splitbrain.harness.failures.findings import Follow, budget_cpu_s, inherit, record_messages, reduce_finding
+from splitbrain.harness.failures.findings import (
+    Follow,
+    budget_cpu_s,
+    inherit,
+    is_reduction_enabled,
+    record_messages,
+    reduce_finding,
+)
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search import survey as situation_survey
 from splitbrain.harness.search.costs import cost_s, overrun_s
@@ -371,9 +378,15 @@ class Invocation:
             partial(EffectsObserver, observe, measures_models=measures_situation),
             study=study,
             overrun_s=self._overrun_s(plan),
+            may_wait_longer=self._may_wait_longer(plan, settings),
             is_measuring=is_measuring,
             tag=level,
         )
+
+    def _may_wait_longer(self, plan: Plan, settings: Settings) -> bool:
+        """Once the campaign has failed, the replays with a long wait could no longer change its verdict."""
+        has_failed = any(run.verdict is Verdict.FAIL for run in self.ended)
+        return settings.recovery_s is None and is_reduction_enabled(plan) and not has_failed
 
     def _overrun_s(self, plan: Plan) -> float:
         """Returns the CPU time at which a run is ended early. A quota that the user has set replaces it."""

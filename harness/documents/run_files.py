@@ -158,6 +158,8 @@ class ComparedShortfall(TypedDict):
     event: int
     figure: str
     is_shown: bool
+    is_served: bool
+    """Whether the control run served any such request."""
 
 
 class DeathDocument(TypedDict):

@@ -269,7 +269,11 @@ def _job(started: StartedRun, settings: Settings) -> Job:
     accepted = [entry for standing in standings for entry in standing.known]
     keep = _Keeping(policy if settings.saves_runs else Keep.NONE, [case.name for case in cases], seen, accepted)
     job = Job(plan, expects, keep, _OBSERVERS.get(run.purpose), is_measuring=run.purpose.measures, tag=started)
-    return replace(job, subjects=subjects) if may_prove_fix else job
+    if may_prove_fix:
+        return replace(job, subjects=subjects)
+    has_deadline = any(case.plan.recovery or case.plan.patience is not None for case in cases)
+    # Each loss that a baseline accepts would pay for a long wait.
+    return replace(job, may_wait_longer=findings.is_reduction_enabled(plan) and not (has_deadline or accepted))
 
 
 # Reduces the failures that a gate shows.

@@ -94,7 +94,10 @@ class Continuation:
         for subject, earlier in self._shortfalls.items():
             self._shortfalls[subject] = earlier._replace(has_ended=True)
         for subject, latest in found.items():
-            self._shortfalls[subject] = latest._replace(since_ns=self._shortfalls.get(subject, latest).since_ns)
+            earlier = self._shortfalls.get(subject, latest)
+            # An ended shortfall keeps the figures of its worst sample. In its latest, hardly anything is left of it.
+            kept = latest if self._is_last else max(latest, earlier, key=_bad_requests)
+            self._shortfalls[subject] = kept._replace(since_ns=earlier.since_ns, at_ns=latest.at_ns, has_ended=False)
 
 
 def _sample_size(requests: Sequence[Request]) -> int:
@@ -105,9 +108,13 @@ def _sample_size(requests: Sequence[Request]) -> int:
     return min(max(SAMPLE_MIN, _GAPS * gap, len(requests) // 3), SAMPLE_MAX)
 
 
+def _bad_requests(shortfall: Shortfall) -> int:
+    return sum(bad for bad, _ in shortfall.counts.values())
+
+
 def _is_clear(shortfall: Shortfall) -> bool:
     serving = [bad for bad, total in shortfall.counts.values() if bad < total]
-    bad = sum(serving) or sum(bad for bad, _ in shortfall.counts.values())  # a standby's refusals show nothing
+    bad = sum(serving) or _bad_requests(shortfall)  # a standby's refusals show nothing
     return bad >= _CLEAR_COUNT and shortfall.lasted_ns >= _CLEAR_NS
 
 

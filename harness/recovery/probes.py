@@ -267,26 +267,25 @@ class Probes:
         """Records the end of the comparison even if a shortfall has cut it short."""
         log, prober = ProbeLog(self._journal, self._experiment.workload, history), self.baseline.prober
         allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
-        lasting = [shortfall for shortfall in recovery.shortfalls(history).values() if not shortfall.has_ended]
-        may_pass, keys = all(shortfall.may_be_normal for shortfall in lasting), 0
-        if prober and may_pass:
+        load, may_pass, keys = RecordedLoad(history, self._experiment.workload), True, 0
+        if prober:
             deadline = Wait(self._journal, recovery.last_heal_ns(history), self._bound_s)
-            counting = Counting(self.baseline, prober, log, history, allowed_s, deadline)
+            counting = Counting(self.baseline, prober, log, history, load, allowed_s, deadline)
             async with self._late_clients.session(log.take) as ask:
                 may_pass = await counting.has_recovered(ask)
             keys = counting.probed_keys
-        if may_pass and allowed_s and not lasting:
-            await self._continue_load(log)
+        if may_pass and allowed_s and not recovery.lasting_shortfalls(history):
+            await self._continue_load(load, log)
         compared = recovery.Comparison(keys, len(prober.keys) if prober else 0, list(self._not_probed(history)))
         self._journal.mark(recovery.RECOVERY, compared._asdict())
 
-    async def _continue_load(self, log: ProbeLog) -> None:
+    async def _continue_load(self, load: RecordedLoad, log: ProbeLog) -> None:
         """Without faults, there is nothing to compare, and the load only tries the kinds that have yet to succeed."""
         history, plan = self._history(), self._experiment.plan
         answers, has_faults = client_answers(history), bool(recovery.injected_faults(history))
         unserved = _not_served_since(history, recovery.last_heal_ns(history) if self._bound_s or has_faults else 0)
         awaited = {f: _UNTRIED_GAPS * len(answers) / answers.f.count(answers.fs.index(f)) for f in unserved}
-        load, wait = RecordedLoad(history, self._experiment.workload), Wait.from_now(self._journal, self._allowed_s)
+        wait = Wait.from_now(self._journal, self._allowed_s)
         continuation = Continuation(load, wait, removed_nodes(history), (), SAMPLE_MIN if has_faults else 0, awaited)
         log.on_attempt = continuation.take
         nodes = self._experiment.system.serving

@@ -2,9 +2,9 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import compress, count, islice
+from itertools import count, islice
 from typing import NamedTuple
 
 from splitbrain.harness.contracts.workload import FIRST_FRESH, Key, Workload, effects_of, probed
@@ -16,6 +16,7 @@ from splitbrain.harness.plans.experiment import Experiment
 from splitbrain.harness.recovery.clients import Ask, Clients, OnEvent, ProbeLog, Wait
 from splitbrain.harness.verdicts import attempts
 from splitbrain.harness.verdicts.attempts import Attempt, Reply, function_of, subject_of
+from splitbrain.harness.verdicts.comparison import RecordedLoad
 from splitbrain.harness.verdicts.failovers import removed_nodes
 from splitbrain.harness.verdicts.recovery import SHORTFALL, Shortfall
 
@@ -214,24 +215,29 @@ class _Tally:
                 self.first_failure_ns = self.first_failure_ns or attempt.invoked_ns
         self._last_asked |= asked
 
-    def to_repeat(self, node: str) -> list[Operation]:
+    def to_repeat(self, node: str, starved: Collection[str]) -> list[Operation]:
         """Returns the failed operations that another whole probe would not get served.
 
         The probe no longer reaches the release of a lock that it has left held. Under a rate limit, its first
-        operations use up what the later ones need.
+        operations use up what the later ones need. A kind that the load has `starved` must succeed within a probe.
         """
-        return [
-            op
-            for kind, op in self._failed[node].items()
-            if kind not in self._last_asked[node] or self.failures[kind][node].reply is Reply.FAILED
-        ]
+        refused = {kind for kind in self._failed[node] if self.failures[kind][node].reply is Reply.FAILED}
+        asked = self._last_asked.get(node, set()) - refused.difference(starved)
+        return [op for kind, op in self._failed[node].items() if kind not in asked]
 
 
 class Counting:
     """Probes the keys until one has a shortfall that outlasts `allowed_s`. `deadline` is that of `works-again`."""
 
     def __init__(
-        self, baseline: Baseline, prober: Prober, log: ProbeLog, history: History, allowed_s: float, deadline: Wait
+        self,
+        baseline: Baseline,
+        prober: Prober,
+        log: ProbeLog,
+        history: History,
+        load: RecordedLoad,
+        allowed_s: float,
+        deadline: Wait,
     ) -> None:
         self._baseline = baseline
         self._prober = prober
@@ -242,8 +248,7 @@ class Counting:
         self._journal = deadline.journal
         self._removed = removed_nodes(history).intersection(baseline.nodes)
         self._nodes = [node for node in baseline.nodes if node not in self._removed]
-        answers = client_answers(history)
-        self._worked = {answers.fs[f] for f in set(compress(answers.f, answers.served))}
+        self._load = load
         self.probed_keys = 0
 
     async def has_recovered(self, ask: Ask) -> bool:
@@ -325,7 +330,8 @@ class Counting:
         return shortfall is None
 
     async def _ask_again(self, ask: Ask, tally: _Tally, node: str, *, may_repeat: bool) -> list[Exchange]:
-        repeated = [await self._prober.send(ask, node, op) for op in (tally.to_repeat(node) if may_repeat else ())]
+        failed = tally.to_repeat(node, self._load.starved) if may_repeat else ()
+        repeated = [await self._prober.send(ask, node, op) for op in failed]
         return repeated or await self._prober.probe(ask, node, tally.key)
 
     def _serves_all(self, tally: _Tally, node: str) -> bool:
@@ -337,7 +343,7 @@ class Counting:
     def _lacks_nodes(self, tally: _Tally, kind: str) -> bool:
         """An operation that has never worked already rules out a pass, so the run does not wait for it."""
         now = len(tally.serving[kind])
-        if now == len(self._nodes) or function_of(kind) not in self._worked:
+        if now == len(self._nodes) or function_of(kind) not in self._load.worked:
             return False
         return now < self._required(kind, tally.key) or bool(_timeouts(tally, kind))
 

@@ -6,7 +6,7 @@ simulator refused may explain (`refused_calls`). Its figures are stored with the
 """
 
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from math import ceil
@@ -19,6 +19,7 @@ from splitbrain.harness.contracts.abilities import NOISE_OPTIONS, is_noisy
 from splitbrain.harness.contracts.checker import NO_CLAIM, Expectation
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run_files import ComparedShortfall, ControlDocument
+from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.events import WORKS_AGAIN
 from splitbrain.harness.history.faults import load_end_ns
 from splitbrain.harness.plans.experiment import Experiment
@@ -121,7 +122,8 @@ def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShor
     bad_periods = [counts for counts in periods if any(bad for bad, _ in counts.values())]
     showing = next((counts for counts in (whole, *bad_periods) if counts and _is_as_bad(counts, shortfall)), None)
     figure = comparison.figure_of(showing or whole, shortfall.slow_ns)
-    return {"event": event, "figure": figure, "is_shown": bool(showing)}
+    is_served = not all(request.has_failed for request in requests)
+    return {"event": event, "figure": figure, "is_shown": bool(showing), "is_served": is_served}
 
 
 def _is_about(shortfall: Shortfall, request: Request) -> bool:
@@ -149,17 +151,20 @@ def compared(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:
     shortfalls = recovery.shortfalls(run.history)
     affected = [claim for claim in claims if claim.verdict is not Verdict.PASS and _is_about_recovery(claim)]
     may_pass = all(shortfall.may_be_normal for shortfall in shortfalls.values())
-    if not (shortfalls and affected and (may_pass or any(claim.anomalies for claim in affected))):
+    if not (affected and run.experiment.load.has_clients) or run.experiment.recording.verdicts:
         return Verdicts(claims)
+    functions = client_answers(run.history).fs
     if not (recovery.injected_faults(run.history) or is_noisy(run.experiment.plan.cluster.options)):
-        return Verdicts([_unblamed(claim, shortfalls, "the run had no faults") for claim in claims])
+        return Verdicts([_unblamed(claim, functions, "the run had no faults") for claim in claims])
+    if not (shortfalls and (may_pass or any(claim.anomalies for claim in affected))):
+        return Verdicts(claims)
     if (stored := reading.read_if_present(list[ComparedShortfall], run.folder.control)) is None:
-        return Verdicts([_unblamed(claim, shortfalls, _NOT_COMPARED) for claim in claims], [_NOT_COMPARED])
+        return Verdicts([_unblamed(claim, functions, _NOT_COMPARED) for claim in claims], [_NOT_COMPARED])
     answers = [answer for answer in stored if answer["event"] in shortfalls]
     shown = {answer["event"]: shortfalls[answer["event"]] for answer in answers if answer["is_shown"]}
-    normal = {event: shortfall for event, shortfall in shown.items() if shortfall.may_be_normal}
-    blamed = {shortfall.f for event, shortfall in shortfalls.items() if event not in shown}
-    cleared = {event: shortfall for event, shortfall in shown.items() if shortfall.f not in blamed}
+    served = {answer["event"] for answer in answers if answer["is_served"]}
+    normal = {event: one for event, one in shown.items() if one.has_ended or (one.may_be_normal and event in served)}
+    cleared = {one.f for one in shown.values()} - {one.f for event, one in shortfalls.items() if event not in shown}
     again = {claim.id: claim for claim in _judged_without(normal, affected, run)}
     claims = [_unblamed(again.get(claim.id, claim), cleared, "it does so without faults too") for claim in claims]
     return Verdicts([_with_figures(claim, shortfalls, answers) for claim in claims])
@@ -185,9 +190,8 @@ def _judged_without(
         yield claim.assuming(assumed) if claim.verdict is Verdict.PASS else claim
 
 
-def _unblamed(claim: ClaimVerdict, cleared: Mapping[int, Shortfall], reason: str) -> ClaimVerdict:
-    """Withdraws the violations of `works-again` that concern the operations of these shortfalls."""
-    functions = {shortfall.f for shortfall in cleared.values()}
+def _unblamed(claim: ClaimVerdict, functions: Collection[str], reason: str) -> ClaimVerdict:
+    """Withdraws the violations of `works-again` that concern these functions of the workload."""
     standing = [anomaly for anomaly in claim.anomalies if anomaly.details.get("operation") not in functions]
     if len(standing) == len(claim.anomalies) or not _is_works_again(claim):
         return claim

@@ -9,16 +9,20 @@ is compared with a control run (`harness.running.control`), by the same function
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import compress
 from math import sqrt
 from typing import NamedTuple
 
 from splitbrain.harness.contracts.workload import Workload, probed
 from splitbrain.harness.history.answers import client_answers
+from splitbrain.harness.history.events import PROBES_MIN
+from splitbrain.harness.history.faults import load_end_ns
 from splitbrain.harness.history.history import History
 from splitbrain.harness.verdicts import attempts
 from splitbrain.harness.verdicts.attempts import Attempt, Reply, function_of
 from splitbrain.harness.verdicts.coverage import true_refusals
 from splitbrain.harness.verdicts.recovery import Counts, Shortfall, injected_faults
+from splitbrain.harness.verdicts.rule import TRIED
 
 SAMPLE_MAX = 2000
 """The most requests that a run compares at a time. More would only cost time."""
@@ -59,7 +63,7 @@ class RecordedLoad:
     @cached_property
     def before(self) -> list[Request]:
         """The second half of the load before the first fault. In the first, the system may still have been starting."""
-        fault_ns, began_ns = self._fault_ns or 0, min(self._answers.invoked_ns, default=0)
+        fault_ns, began_ns = self._fault_ns or load_end_ns(self._history), min(self._answers.invoked_ns, default=0)
         sent = self.between((began_ns + fault_ns) // 2, fault_ns, limit=SAMPLE_MAX)
         return self.compared([request for request in sent if request.attempt.completed_ns < fault_ns])
 
@@ -103,8 +107,24 @@ class RecordedLoad:
                 now = [request for request in now if not request.attempt.has_given_up_early]
             for slow_ns in (0, *self._slow_ns(kind)):
                 counts, usual = counts_of(now, slow_ns), counts_of(before, slow_ns)
-                if is_worse(counts, usual, slow_ns) or (not slow_ns and _is_new(counts, usual)):
+                is_suspect = not slow_ns and (_is_new(counts, usual) or self._has_stopped(kind, now))
+                if is_suspect or is_worse(counts, usual, slow_ns):
                     yield _shortfall(kind, now, counts, usual, slow_ns)
+
+    def _has_stopped(self, kind: str, now: Sequence[Request]) -> bool:
+        """Returns whether a kind that once worked is not served at all, however bad the time before the faults was."""
+        return len(now) >= PROBES_MIN and all(one.has_failed for one in now) and function_of(kind) in self.worked
+
+    @cached_property
+    def worked(self) -> set[str]:
+        """The functions that were ever served."""
+        return {self._answers.fs[f] for f in set(compress(self._answers.f, self._answers.served))}
+
+    @cached_property
+    def starved(self) -> set[str]:
+        """The kinds that were often tried before the faults, and never served."""
+        kinds = self._kinds_before.items()
+        return {kind for kind, own in kinds if len(own) >= TRIED and all(request.has_failed for request in own)}
 
     @cached_property
     def _kinds_before(self) -> Mapping[str, list[Request]]:

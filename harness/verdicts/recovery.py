@@ -73,9 +73,8 @@ class Shortfall(NamedTuple):
 
     @property
     def may_be_normal(self) -> bool:
-        """Whether a system may pass with it, if it has it without faults too. Nothing excuses a lack of all service."""
-        is_partial = bool(self.slow_ns) or any(bad < total for bad, total in self.counts.values())
-        return self.has_ended or (is_partial and self.keys is None)
+        """Whether a system may pass with it, if it has it without faults too. Nothing excuses a probe for good."""
+        return self.has_ended or self.keys is None
 
     def __str__(self) -> str:
         return f"{self.subject}: {self.comparison} ({', '.join(self.nodes)}: {quoted_error(self.error)})"

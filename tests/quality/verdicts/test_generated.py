@@ -60,6 +60,9 @@ PARTITIONABLE = ("queue", "bank")
 
 LOAD_S = 4
 
+PATIENCE_S = 10
+"""A store that never recovers gets the whole load until this wait is over, and so does its control run."""
+
 
 def judged(folder: Path, workload: str, store: dict[str, Any], **fields: Any) -> Sequence[ClaimVerdict]:
     """Runs a workload against a store. The first node is cut off once, unless the defect needs no fault."""
@@ -114,6 +117,7 @@ def test_every_workload_of_the_bundled_protocol_is_crossed() -> None:
     assert set(WORKLOADS) == set(EVERYTHING)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(DEFECT, sample(BROKEN, 24))
 def test_a_broken_store_never_passes(
     tmp_path: Path, effect: str, extent: str, beginning: str, workload: str, arrivals: str, has_bound: bool
@@ -124,7 +128,7 @@ def test_a_broken_store_never_passes(
     expect = expectations(workload, has_bound and effect != "diverges" and not stays_held)
     is_rare = beginning == "cut-off" or extent == "node-key"  # few requests meet the defect
     busier = {"concurrency": 9 if beginning == "cut-off" else 3, "options": {"rate": 100}} if is_rare else {}
-    for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, **busier):
+    for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, patience=PATIENCE_S, **busier):
         assert claim.verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE), claim.id
 
 
@@ -148,11 +152,13 @@ def test_a_node_that_is_cut_off_is_available_only_if_it_answers(tmp_path: Path, 
     assert claim.verdict is (Verdict.PASS if effect == "diverges" else Verdict.FAIL), claim.why
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("lasts_s", "verdict"), [(1000, Verdict.FAIL), (6, Verdict.PASS)])
 @pytest.mark.parametrize("keys", [1, 20])
 def test_followers_must_stop_declining_writes(tmp_path: Path, keys: int, lasts_s: int, verdict: Verdict) -> None:
     store = {"effect": "declines", "extent": "writes", "beginning": "fault", "lasts_s": lasts_s}
-    _, claim = judged(tmp_path, "read-write", store, options={"keys": keys}, expect=expectations("read-write", True))
+    fields = {"options": {"keys": keys}, "expect": expectations("read-write", True), "patience": PATIENCE_S}
+    _, claim = judged(tmp_path, "read-write", store, **fields)
     assert claim.verdict is verdict, claim.why
 
 
@@ -254,9 +260,10 @@ def test_a_short_bound_does_not_turn_a_quota_into_an_outage(tmp_path: Path, quot
     assert (consistency.verdict, recovery.verdict) == (Verdict.PASS, Verdict.INCONCLUSIVE), recovery.why
 
 
+@pytest.mark.system
 def test_a_current_value_does_not_excuse_a_refusal_without_a_condition(tmp_path: Path) -> None:
     store = {"effect": "declines-with-value", "extent": "writes", "beginning": "fault"}
-    _, claim = judged(tmp_path, "set", store, expect=expectations("set", True))
+    _, claim = judged(tmp_path, "set", store, expect=expectations("set", True), patience=PATIENCE_S)
     assert claim.verdict is Verdict.FAIL, claim.why
 
 
@@ -282,7 +289,8 @@ def test_a_node_that_first_refuses_a_probe_must_serve_again(
 def judged_after_a_slow_start(folder: Path, workload: str, store: dict, fault_s: int, **fields: Any) -> ClaimVerdict:
     defect = {"effect": "refuses", "beginning": "fault"}
     script = [{"at": fault_s, "lasts": 1, "partition": {"targets": ["n1"]}}]
-    [claim] = judged(folder, workload, defect | store, script=script, time=fault_s + 3, seed=3, **fields)
+    fields |= {"script": script, "time": fault_s + 3, "seed": 3, "patience": PATIENCE_S}
+    [claim] = judged(folder, workload, defect | store, **fields)
     return claim
 
 

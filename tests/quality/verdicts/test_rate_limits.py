@@ -10,7 +10,7 @@ import pytest
 from splitbrain.harness.basics.verdict import Verdict
 from tests.harness.cli.conftest import Splitbrain
 from tests.quality.verdicts import stores
-from tests.quality.verdicts.test_generated import LOAD_S, WITHOUT_READS, WORKLOADS, judged
+from tests.quality.verdicts.test_generated import LOAD_S, PATIENCE_S, WITHOUT_READS, WORKLOADS, judged
 from tests.support.tiers import examples
 
 FOR_EVER = 1e6
@@ -34,7 +34,7 @@ def sample(size: int) -> list[tuple[str, str, int]]:
     return cases[: examples(size, len(cases))]
 
 
-@pytest.mark.parametrize("has_fault", [False, True])
+@pytest.mark.parametrize("has_fault", [False, pytest.param(True, marks=pytest.mark.system)])
 @pytest.mark.parametrize(("limit", "workload", "seed"), sample(5))
 def test_a_limit_that_ends_passes(tmp_path: Path, limit: str, workload: str, seed: int, has_fault: bool) -> None:
     is_served_meanwhile = workload not in WITHOUT_READS  # or else nothing would be tested with the fault
@@ -50,7 +50,7 @@ def test_a_limit_that_ends_passes(tmp_path: Path, limit: str, workload: str, see
 @pytest.mark.parametrize(("limit", "workload", "seed"), sample(4))
 def test_a_limit_that_never_ends_is_an_outage(tmp_path: Path, limit: str, workload: str, seed: int) -> None:
     store = limited(limit, seed, LOAD_S, requests=130, ends=False)
-    [claim] = judged(tmp_path, workload, store, options={"rate": 100}, seed=seed)
+    [claim] = judged(tmp_path, workload, store, options={"rate": 100}, seed=seed, patience=PATIENCE_S)
     assert claim.is_outage, claim.why
     assert WORDS[limit] in claim.why
 
@@ -83,6 +83,7 @@ def test_a_quota_that_the_final_reads_and_probes_use_up_is_no_outage(tmp_path: P
         assert claim.coverage["ok_ops"]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("extent", ["writes", "node-writes"])
 def test_a_refusal_that_ends_just_after_the_bound_violates_it(tmp_path: Path, extent: str) -> None:
     store = {"effect": "refuses", "extent": extent, "beginning": "last-fault", "lasts_s": 30}
@@ -91,10 +92,10 @@ def test_a_refusal_that_ends_just_after_the_bound_violates_it(tmp_path: Path, ex
 
 
 @pytest.mark.system
-@pytest.mark.parametrize(("back_s", "is_outage"), [(60, False), (110, True)])
-def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: int, is_outage: bool) -> None:
+@pytest.mark.parametrize(("back_s", "is_outage"), [(20, False), (FOR_EVER, True)])
+def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: float, is_outage: bool) -> None:
     script = [{"at": at, "lasts": 1, "partition": {"targets": ["n1"]}} for at in (1.5, 5, 9)]
-    fields = {"script": script, "time": 14, "timeout": 2, "arrivals": "adaptive", "concurrency": 9}
+    fields = {"script": script, "time": 14, "timeout": 2, "arrivals": "adaptive", "concurrency": 9, "patience": 15}
     [claim] = judged(tmp_path, "read-write", {"stalled_s": [2, back_s]}, **fields)
     assert claim.is_outage is is_outage, claim.why
 

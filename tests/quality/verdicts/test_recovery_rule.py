@@ -22,6 +22,8 @@ from splitbrain.workloads.register import Register
 from tests.quality.verdicts import ailing_stores
 from tests.support.tiers import examples
 
+pytestmark = pytest.mark.system
+
 SEEDS = range(1, examples(2, 17))
 
 PATIENCE_S = 15
