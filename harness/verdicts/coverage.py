@@ -2,8 +2,8 @@
 
 import re
 import sys
-from bisect import bisect_right
-from collections import Counter
+from bisect import bisect_left, bisect_right
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
@@ -342,19 +342,24 @@ _NUMBER = re.compile(r"\d+")
 
 def errors_outside_faults(history: History) -> tuple[str, bool]:
     """Returns the commonest such errors with their counts, or "", and whether they hit most of such requests."""
-    answers, requests, errors = client_answers(history), 0, list[Any]()
+    answers, requests = client_answers(history), 0
+    codes, indices = memoryview(history.core.codes("error")[0]), history.column("index")
+    alike: defaultdict[tuple[int, int, int], list[int]] = defaultdict(list)  # each error is interpreted only once
     for start_ns, end_ns in attempts.calm_periods(fault_spans(history), sys.maxsize):
-        rows = answers.between(start_ns, end_ns)
-        requests += len(rows)
-        failures = attempts.of_rows(history, (row for row in rows if not answers.served[row]))
-        errors += [one.error for one in failures if one.completed_ns < end_ns and one.is_server_error]
-    if not errors:
+        requests += len(rows := answers.between(start_ns, end_ns))
+        for row in (row for row in rows if not answers.served[row] and 0 <= answers.completed_ns[row] < end_ns):
+            completion = history.completion(bisect_left(indices, answers.index[row])) or 0
+            alike[answers.f[row], answers.outcome[row], codes[completion]].append(row)
+    counts, examples = Counter[str](), dict[str, str]()
+    for failed in alike.values():
+        for error in (attempt.error for attempt in attempts.of_rows(history, failed[:1]) if attempt.is_server_error):
+            counts[error_wording(error)] += len(failed)
+            examples.setdefault(error_wording(error), quoted_error(error))
+    if not (errors := counts.total()):
         return "", False
-    examples = {error_wording(error): error for error in reversed(errors)}
-    commonest = Counter(map(error_wording, errors)).most_common(_ERRORS_QUOTED)
-    quotes = "; ".join(f"{count:,} like {quoted_error(examples[wording])}" for wording, count in commonest)
-    text = f"outside the faults, the servers answered {len(errors):,} of {requests:,} requests with an error ({quotes})"
-    return text, 2 * len(errors) > requests
+    quotes = "; ".join(f"{count:,} like {examples[wording]}" for wording, count in counts.most_common(_ERRORS_QUOTED))
+    text = f"outside the faults, the servers answered {errors:,} of {requests:,} requests with an error ({quotes})"
+    return text, 2 * errors > requests
 
 
 def error_wording(error: Any) -> str:

@@ -79,10 +79,10 @@ def make():
 """
 
 
-def test_a_delay_is_not_called_a_loss_and_the_advised_option_accepts_it(splitbrain: Splitbrain) -> None:
+def test_a_delay_is_not_called_a_loss_and_fails_only_a_deadline(splitbrain: Splitbrain) -> None:
     (splitbrain.folder / "mine.py").write_text(LATE_STORE)
     search = ("test", "mine:make", "--nodes", "1", "--seeds", "1", "--jobs", "1")
-    late = splitbrain(*search)
+    late = splitbrain(*search, "--recovery", "90s")
     assert late.returncode == 1 and "It is only late" in late.stdout and "lost" not in late.stdout, late.stdout
-    accepted = splitbrain(*search, *late.stdout.split()[-2:])
-    assert accepted.returncode == 0, accepted.stdout
+    accepted = splitbrain(*search, "--runs", "without-deadline")
+    assert accepted.returncode == 0 and "were right only" in accepted.stderr, accepted.stdout

@@ -12,8 +12,6 @@ journal = os.open(sys.argv[1], os.O_RDWR | os.O_APPEND | os.O_CREAT)
 os.fsync(os.open(Path(sys.argv[1]).parent, os.O_RDONLY))
 lines = Path(sys.argv[1]).read_text().splitlines()
 records = [tuple(line.split()[:3]) for line in lines if line.rstrip().endswith(" .")]
-    tuple(line.split()[:3]) for line in Path(sys.argv[1]).read_text().splitlines() if line.rstrip().endswith(" .")
-]
 done = {(key, job) for state, key, job in records if state == "done"}
 
 
