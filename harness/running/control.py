@@ -32,7 +32,7 @@ from splitbrain.harness.verdicts import comparison, recovery
 from splitbrain.harness.verdicts.attempts import Reply
 from splitbrain.harness.verdicts.comparison import RecordedLoad, Request
 from splitbrain.harness.verdicts.judge import ClaimVerdict, is_cut_off
-from splitbrain.harness.verdicts.recovery import Counts, Shortfall
+from splitbrain.harness.verdicts.recovery import Shortfall
 
 type Execute = Callable[[Plan], AbstractContextManager[Outcome]]
 """Executes and judges a plan. The run's directory exists within the `with` block."""
@@ -111,17 +111,21 @@ def _control(plan: Plan, execute: Execute) -> _Control:
 
 
 def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShortfall:
-    """The control shows a shortfall if any period of its length is as bad, because a restart shifts timers."""
+    """The control shows a shortfall if it is about as bad in all, or as bad in any period: a restart shifts timers."""
     requests = [request for request in control.requests if _is_about(shortfall, request)]
     if shortfall.is_timeout:
         requests = [Request(attempt, attempt.reply is Reply.TIMED_OUT) for attempt, _ in requests]
     requests = [request for request in requests if request.attempt.invoked_ns >= control.end_ns // _START_SHARE]
     whole = comparison.counts_of(requests, shortfall.slow_ns)
     periods = (comparison.counts_of(period, shortfall.slow_ns) for period in _periods(requests, shortfall, control))
-    # A good period is "as bad" only if it is too short to tell. All of them together may be long enough.
-    bad_periods = [counts for counts in periods if any(bad for bad, _ in counts.values())]
-    showing = next((counts for counts in (whole, *bad_periods) if counts and _is_as_bad(counts, shortfall)), None)
-    figure = comparison.figure_of(showing or whole, shortfall.slow_ns)
+    if shortfall.keys is not None:
+        showing = [one for one in (whole, *periods) if len(comparison.refusing_nodes(one)) >= len(shortfall.counts)]
+    elif whole and not comparison.is_worse(shortfall.counts, whole, shortfall.slow_ns):
+        showing = [whole]
+    else:  # a good period would seem as bad only because it is too short to tell
+        bad_periods = (counts for counts in periods if any(bad for bad, _ in counts.values()))
+        showing = [counts for counts in bad_periods if not comparison.exceeds_chance(shortfall.counts, counts)]
+    figure = comparison.figure_of(showing[0] if showing else whole, shortfall.slow_ns)
     is_served = not all(request.has_failed for request in requests)
     return {"event": event, "figure": figure, "is_shown": bool(showing), "is_served": is_served}
 
@@ -131,16 +135,10 @@ def _is_about(shortfall: Shortfall, request: Request) -> bool:
 
 
 def _periods(requests: Sequence[Request], shortfall: Shortfall, control: _Control) -> Iterator[list[Request]]:
-    """Yields overlapping periods of the sample's length. A minimum length keeps their number small."""
-    length_ns = max(shortfall.lasted_ns, control.end_ns // 20)
-    for start_ns in range(control.end_ns - length_ns, control.end_ns // _START_SHARE, -length_ns // 4):
-        yield [request for request in requests if start_ns <= request.attempt.invoked_ns < start_ns + length_ns]
-
-
-def _is_as_bad(counts: Counts, shortfall: Shortfall) -> bool:
-    if shortfall.keys is None:
-        return not comparison.is_worse(shortfall.counts, counts, shortfall.slow_ns)
-    return len(comparison.refusing_nodes(counts)) >= len(shortfall.counts)
+    """Yields overlapping periods. Each is a quarter shorter than the sample, so that one fits into an equal spell."""
+    step_ns = max(shortfall.lasted_ns, control.end_ns // 20) // 4  # the minimum keeps their number small
+    for start_ns in range(control.end_ns // _START_SHARE, control.end_ns - 3 * step_ns, step_ns):
+        yield [request for request in requests if start_ns <= request.attempt.invoked_ns < start_ns + 3 * step_ns]
 
 
 # The correction of the verdicts.

@@ -4,7 +4,7 @@ Only counts are compared: how many requests of each kind failed, and how many we
 so a system may word its errors in any way, and change the words.
 
 A run compares itself with the time before its first fault, which only decides how long it waits. What that leaves
-is compared with a control run (`harness.running.control`), by the same function `is_worse`.
+is compared with a control run (`harness.running.control`), in the same way.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -204,13 +204,21 @@ def _totals(now: Counts, usual: Counts) -> tuple[int, int, int, int]:
 
 def is_worse(now: Counts, usual: Counts, slow_ns: int) -> bool:
     """Returns whether bad requests have doubled or good ones have halved, and chance does not explain that."""
+    if not exceeds_chance(now, usual):
+        return False
+    bad, total, usual_bad, usual_total = _totals(now, usual)
+    usual_share = max(usual_bad / usual_total, _SLOW_SHARE if slow_ns else 0)
+    return bad / total > min(2 * usual_share, (1 + usual_share) / 2)
+
+
+def exceeds_chance(now: Counts, usual: Counts) -> bool:
+    """Returns whether the share of bad requests is larger than chance explains."""
     bad, total, usual_bad, usual_total = _totals(now, usual)
     if not (bad and usual_total):
         return False
-    share, usual_share = bad / total, max(usual_bad / usual_total, _SLOW_SHARE if slow_ns else 0)
     pooled = (bad + usual_bad) / (total + usual_total)
     deviation = sqrt(pooled * (1 - pooled) * (1 / total + 1 / usual_total))
-    return share > min(2 * usual_share, (1 + usual_share) / 2) and share - usual_share > _DEVIATIONS * deviation
+    return bad / total - usual_bad / usual_total > _DEVIATIONS * deviation
 
 
 def _is_new(now: Counts, usual: Counts) -> bool:

@@ -94,6 +94,26 @@ class LoadShedding(Base):
         self.tokens -= 1
 
 
+class Compacting(Base):
+    """Correct: it refuses everything for 12 s, every 25 s from its start."""
+
+    async def start(self) -> None:
+        await super().start()
+        self.started_at = self.now()
+
+    async def admit(self, body: Any) -> None:
+        if (self.now() - self.started_at) % 25 > 13:
+            raise RpcError(11, "compacting")
+
+
+class Flakier(Base):
+    """Broken: a fifth of the requests always fail, and three fifths do after a restart."""
+
+    async def admit(self, body: Any) -> None:
+        if self.random.random() < (0.6 if self.has_restarted else 0.2):
+            raise RpcError(11, "try again")
+
+
 class StaleIndex(Base):
     """Suspect, as RoseDB 2.2.2 is after a merge: after a restart, a key cannot be read until it is written again."""
 

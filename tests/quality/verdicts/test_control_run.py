@@ -57,6 +57,13 @@ def test_what_the_load_causes_without_faults_passes_also_in_a_later_check(tmp_pa
     assert [plan.families for plan in side_runs] == [[]]
 
 
+@pytest.mark.parametrize(("store", "verdict"), [("Compacting", Verdict.PASS), ("Flakier", Verdict.FAIL)])
+def test_a_control_run_with_errors_excuses_only_as_many(tmp_path: Path, store: str, verdict: Verdict) -> None:
+    outcome = run(tmp_path, store, time=22)
+    assert outcome.verdict is verdict, outcome.result.why
+    assert outcome.folder.control.exists()
+
+
 def test_runs_with_the_same_load_share_a_control_run(tmp_path: Path, side_runs: list) -> None:
     verdicts = {run(tmp_path, "Throttle", seed=seed, recovery=15).verdict for seed in (1, 2)}
     assert (verdicts, len(side_runs)) == ({Verdict.FAIL}, 1)
