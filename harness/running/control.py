@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The control run: a run's load once more, without its faults. A fault is blamed only for what that does not show.
 
 It is made only if a verdict depends on it: for a shortfall after the faults, or for a violation that a call which the
