@@ -30,11 +30,19 @@ from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.history.answers import CHARS_MAX, Answers, client_answers, error_text
-from splitbrain.harness.history.events import COMMAND, PROBE, PROBES_MIN, RECOVERY_S, WORKS_AGAIN, is_silence, markers
+from splitbrain.harness.history.events import (
+    COMMAND,
+    PATIENCE_NS,
+    PROBE,
+    PROBES_MIN,
+    RECOVERY_S,
+    WORKS_AGAIN,
+    is_silence,
+    markers,
+)
 from splitbrain.harness.history.faults import FaultSpan, phase_marks
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.verdicts import recovery
-from splitbrain.harness.verdicts.attempts import PATIENCE_NS
 from splitbrain.harness.verdicts.coverage import CountsTrueRefusals, true_refusals
 from splitbrain.harness.verdicts.recovery import Shortfall
 
@@ -231,11 +239,10 @@ def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_A
         if (row := history.completion(bisect_left(history.column("index"), answers.index[at]))) is None:
             continue
         done, invoked_ns = history[row], answers.invoked_ns[at]
-        is_silent, after_s = is_silence(done.type, done.error), (invoked_ns - healed_ns) / 1e9
-        is_served, took_s = bool(answers.served[at]), (done.time - invoked_ns) / 1e9
-        if not (is_silent and done.type is Type.INFO and done.time - invoked_ns < PATIENCE_NS):
+        after_s, took_ns = (invoked_ns - healed_ns) / 1e9, done.time - invoked_ns
+        if not (done.type is Type.INFO and took_ns < PATIENCE_NS and is_silence(done.type, done.error, took_ns)):
             client = answers.nodes[answers.node[at]] if answers.node[at] >= 0 else str(None)
-            yield _Attempt(after_s, done.index, client, done.f, is_served, done.error, took_s)
+            yield _Attempt(after_s, done.index, client, done.f, bool(answers.served[at]), done.error, took_ns / 1e9)
     for op in markers(history, PROBE):
         f, error, invoked_ns = str(op.value["f"]), op.value.get("error"), op.value["at_ns"]
         is_served, after_s, took_s = op.value["served"], (invoked_ns - healed_ns) / 1e9, (op.time - invoked_ns) / 1e9

@@ -28,6 +28,9 @@ os.environ["SPLITBRAIN_LINUX"] = "never"
 # The replays that test a cause would multiply the cost of every failing run. The tests of causes allow them again.
 os.environ["SPLITBRAIN_CAUSE_BUDGET"] = "0"
 
+# So would the long wait for lost writes. The tests of late writes allow it again.
+os.environ["SPLITBRAIN_WAIT_BUDGET"] = "0"
+
 if sys.platform != "linux":
     # The subjects of these tests run only on Linux. Single tests elsewhere have the marker `linux`.
     collect_ignore = ["containers", "harness/clusters/linux", "harness/images"]

@@ -22,6 +22,7 @@ from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.text import known_spelling
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.error_texts import describes, pattern_of, reading_of, reading_of_line
+from splitbrain.harness.batch.longer_runs import Sampled
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument
 from splitbrain.harness.contracts.workload import FORMER_NAMES
@@ -321,6 +322,8 @@ class JudgedRun:
     """True if the recording came from the cache, so that the run's cost says nothing about other runs."""
     is_cut_off: bool = False
     """True if the budget has ended the run."""
+    sampled: Sampled | None = None
+    """What the run adds to the `pooled` samples of its job."""
     error: Exception | None = None
     """What the job has raised instead of making a run, or `WorkerDied`. `problem` describes it."""
     traceback: str = ""

@@ -25,6 +25,7 @@ from splitbrain.harness.batch.failure_identity import (
     subject_of,
     without_failures,
 )
+from splitbrain.harness.batch.longer_runs import Pooled, Sampled, plan_with_enough_time
 from splitbrain.harness.batch.pool import spare_task, tell
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly, Claim, Expectation, checker_attributes
 from splitbrain.harness.contracts.target import OUTDATED
@@ -41,7 +42,7 @@ from splitbrain.harness.running import corrections
 from splitbrain.harness.running.assessment import basis_of_failure, warnings_of
 from splitbrain.harness.running.cache import reusing_recordings
 from splitbrain.harness.running.outcome import Outcome
-from splitbrain.harness.running.run import Launch, launch, plan_with_enough_time, record_and_judge
+from splitbrain.harness.running.run import Launch, launch, record_and_judge
 from splitbrain.harness.running.withdrawals import RecordedRun
 from splitbrain.harness.test_output.logs import causes_of
 from splitbrain.harness.test_output.results import TESTS_MARKER
@@ -134,6 +135,7 @@ class Job:
         overrun_s: The CPU time at which a simulation is ended. It counts, but is inconclusive without a violation.
         may_wait_longer: Whether the user has set no deadline, so that a run with enough time replaces one whose writes
             were only late.
+        pooled: What the earlier runs of a search have shown. A longer run replaces a passing one that adds to a doubt.
         is_measuring: Whether every command repeats the run, so that its recording is cached.
         has_report: Whether a saved run gets its report and its finding. `splitbrain report` can add them later.
         reports_progress: Whether the run tells its phases to `Runner.follow`.
@@ -149,6 +151,7 @@ class Job:
     subjects: Sequence[KnownFailure | str] | None = None
     overrun_s: float = math.inf
     may_wait_longer: bool = False
+    pooled: Pooled | None = None
     is_measuring: bool = False
     has_report: bool = True
     reports_progress: bool = False
@@ -215,6 +218,7 @@ def _run_and_judge(job: Job, runs_root: Path | None, cpu_limit_s: float) -> Judg
         is_cut_off=is_cut_off,
         unclaimed=others,
         warnings=warnings_of(outcome),
+        sampled=Sampled.of(outcome) if job.pooled else None,
     )
 
 
@@ -222,7 +226,7 @@ def _run_and_judge(job: Job, runs_root: Path | None, cpu_limit_s: float) -> Judg
 def _executed(
     job: Job, runs_root: Path | None, cpu_limit_s: float
 ) -> Iterator[tuple[Launch, Observer | None, Outcome, bool]]:
-    """Yields a finished run, as `_limited` describes it. A run is repeated if it was spoiled, or lacked time."""
+    """Yields a finished run, as `_limited` describes it. A run is repeated if it was spoiled, or too short."""
     expects = job.plan.expect if job.expects is None else job.expects
     attempt: Plan | None = job.plan.model_copy(update={"expect": list(expects)})
     may_wait_longer = job.may_wait_longer
@@ -235,6 +239,8 @@ def _executed(
             attempt = _corrected(attempt, outcome)
             if not attempt and may_wait_longer:
                 attempt, may_wait_longer = plan_with_enough_time(outcome), False
+            if not attempt and job.pooled:
+                attempt = job.pooled.longer_plan(outcome)
             if not attempt:
                 yield run, observer, outcome, is_cut_off
 

@@ -6,9 +6,10 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
+from splitbrain.harness.batch.longer_runs import execute_with_enough_time
 from splitbrain.harness.batch.pool import WorkerPool
 from splitbrain.harness.clusters.sim.cluster import SimCluster
-from splitbrain.harness.explaining.runs import execute
+from splitbrain.harness.explaining.runs import explain
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans import syntax
 from splitbrain.harness.plans.admission import refuse_unused_options
@@ -32,7 +33,7 @@ def run(target: str | dict[str, Any], *, runs: str | Path = "runs", **fields: An
     depends_on_hashes = issubclass(experiment.cluster_class, SimCluster) and sys.flags.hash_randomization
     if depends_on_hashes and (outcome := _in_pinned_process(experiment, Path(runs))):
         return outcome
-    return execute(experiment, Path(runs))
+    return explain(execute_with_enough_time(experiment, Path(runs)))
 
 
 def _in_pinned_process(experiment: Experiment, runs: Path) -> Outcome | None:
@@ -47,7 +48,8 @@ def _in_pinned_process(experiment: Experiment, runs: Path) -> Outcome | None:
         raise done.failure
     if done.result is None:
         return None
-    file = done.result["folder"].history
+    file, plan = done.result["folder"].history, done.result.pop("plan")
+    experiment = experiment if plan == experiment.plan else resolve(plan)  # late writes have got more time
     return Outcome(experiment=experiment, history=History.read(file) if file.exists() else None, **done.result)
 
 
@@ -56,5 +58,6 @@ def _execute(plan: Plan, runs: Path) -> dict[str, Any] | None:
         experiment = resolve(plan)
     except UsageError:
         return None
-    outcome = execute(experiment, runs)
-    return {field.name: getattr(outcome, field.name) for field in fields_of(outcome) if field.name not in _NOT_PICKLED}
+    outcome = explain(execute_with_enough_time(experiment, runs))
+    names = (field.name for field in fields_of(outcome) if field.name not in _NOT_PICKLED)
+    return {"plan": outcome.experiment.plan} | {name: getattr(outcome, name) for name in names}

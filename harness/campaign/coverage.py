@@ -9,6 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from splitbrain.harness.basics.plugins import claim_in_words, printed_checker_name
+from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.campaign.isolation import system_of
 from splitbrain.harness.contracts.aimed_faults import Extent
 from splitbrain.harness.documents.campaign import (
@@ -22,13 +23,16 @@ from splitbrain.harness.documents.campaign import (
     ExperimentDocument,
     GapDocument,
     MissingFault,
+    QuotedError,
     RefusedFeatures,
+    ServerErrorsItem,
 )
 from splitbrain.harness.explaining.records import joined
 from splitbrain.harness.search.candidates import TOO_HARSH, Account, Outcome, State, Tally, accounts, outcomes
 from splitbrain.harness.search.experiments import Disturbance, Experiment, PlaceKind
 from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.recorded_run import Run
+from splitbrain.harness.verdicts.coverage import ServerErrors
 
 # Says what held, what was tried and what is untried, for the summary of `splitbrain test` and the campaign page.
 #
@@ -465,6 +469,9 @@ def caveats(document: CampaignDocument, exits_max: int | None = None) -> Iterato
     if others := exits[len(exits[:exits_max]) :]:
         count = sum(item["exits"] for item in others)
         yield Caveat("exits", others[0]["target"], f"and {count:,} more with other errors, which the page lists")
+    for answered in document.get("server_errors", ()):
+        quoted = [(one["error"], one["times"]) for one in answered["commonest"]]
+        yield Caveat("errors", answered["target"], str(ServerErrors(answered["errors"], answered["requests"], quoted)))
     for refused in document.get("refused_features", ()):
         features = ", ".join(refused["features"])
         text = f"the simulator lacks {features}, which the program requested, so it may act differently on Linux"
@@ -624,7 +631,7 @@ def points_in_words(*counts: CrashPoints) -> str:
     return str(Extent(tried, total, has_first_start, has_compaction))
 
 
-# Lists what a pass must not hide: the exits that restart policies excused, and the limits of the simulator.
+# Lists what a pass must not hide: excused exits, the errors of servers, and the limits of the simulator.
 
 
 def excused_exits(runs: Sequence[Run]) -> list[ExcusedExits]:
@@ -644,6 +651,20 @@ def excused_exits(runs: Sequence[Run]) -> list[ExcusedExits]:
             item["exits"] += exits.times
             item["runs"] += 1
     return sorted(items.values(), key=lambda item: -item["exits"])
+
+
+def server_errors(runs: Sequence[Run]) -> list[ServerErrorsItem]:
+    """Returns an item for each target that has any. The errors of a failed run may be part of its failure."""
+    by_target: dict[str, list[ServerErrors]] = {}
+    for run in (run for run in runs if run.verdict is Verdict.PASS):
+        by_target.setdefault(system_of(run), []).append(run.server_errors)
+    items: list[ServerErrorsItem] = []
+    for target, each in by_target.items():
+        errors, requests = sum(one.errors for one in each), sum(one.requests for one in each)
+        total = ServerErrors.of((quoted for one in each for quoted in one.commonest), errors, requests)
+        commonest: list[QuotedError] = [{"error": error, "times": times} for error, times in total.commonest]
+        items.append({"target": target, "errors": errors, "requests": requests, "commonest": commonest})
+    return [item for item in items if item["errors"]]
 
 
 def refused_features(runs: Sequence[Run]) -> list[RefusedFeatures]:

@@ -186,6 +186,7 @@ class RunLog:
             is_unconnected=effects.is_unconnected,
             exits=effects.exits,
             refused=effects.refused,
+            server_errors=effects.server_errors,
             calls=effects.calls,
             ratios=effects.ratios,
         )

@@ -22,6 +22,7 @@ from splitbrain.harness.campaign.coverage import (
     excused_exits,
     experiments,
     refused_features,
+    server_errors,
     untried_faults,
     with_own_options,
 )
@@ -425,6 +426,7 @@ def document(
         "log_notes": log_notes(record.runs),
         "excused_exits": excused_exits(without_repeats(build.runs)),
         "refused_features": refused_features(build.runs),
+        "server_errors": server_errors(without_repeats(build.runs)),
         "overload": tipping_points(record),
         "amplification": amplification(build.runs),
         "isolation": isolation_table(build),

@@ -3,6 +3,7 @@
 
 import logging
 import math
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -16,6 +17,7 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import JudgedRun, KnownFailure
 from splitbrain.harness.batch.judged_run import Job, Keep, Observe
+from splitbrain.harness.batch.longer_runs import Pooled
 from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
 from splitbrain.harness.batch.runner import Runner
 from splitbrain.harness.campaign.isolation import Level, Survey
@@ -24,14 +26,7 @@ from splitbrain.harness.campaign.results import LAST_FAILURE, findings, undecide
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Findings
-from splitbrain.harness.failures.findings import (
-    Follow,
-    budget_cpu_s,
-    inherit,
-    is_reduction_enabled,
-    record_messages,
-    reduce_finding,
-)
+from splitbrain.harness.failures.findings import Follow, budget_cpu_s, inherit, record_messages, reduce_finding
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search import survey as situation_survey
 from splitbrain.harness.search.costs import cost_s, overrun_s
@@ -162,6 +157,7 @@ class Invocation:
         self.runs_left = settings.runs_max
         self._replacements_left = _REPLACEMENTS_MAX
         self._errors = 0
+        self._pooled = defaultdict[str, Pooled](Pooled)
         self._overtime_s = settings.overtime_s
         self._allow_overtime()
 
@@ -368,7 +364,8 @@ class Invocation:
         measures_situation = has_situations and is_measuring
         fills_table = measures_situation or level is not None
         fields["patience"] = recovery_s if fills_table or not recovery_s else None
-        plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
+        pooled = self._pooled[plan.target.name]
+        plan = pooled.planned(plan.with_quotas(settings.quotas).model_copy(update=fields))
         if not self._runner.admits(plan):
             return None
         return Job(
@@ -378,15 +375,11 @@ class Invocation:
             partial(EffectsObserver, observe, measures_models=measures_situation),
             study=study,
             overrun_s=self._overrun_s(plan),
-            may_wait_longer=self._may_wait_longer(plan, settings),
+            may_wait_longer=settings.recovery_s is None and not self._run_log.has_violation,
+            pooled=pooled,
             is_measuring=is_measuring,
             tag=level,
         )
-
-    def _may_wait_longer(self, plan: Plan, settings: Settings) -> bool:
-        """Once the campaign has failed, the replays with a long wait could no longer change its verdict."""
-        has_failed = any(run.verdict is Verdict.FAIL for run in self.ended)
-        return settings.recovery_s is None and is_reduction_enabled(plan) and not has_failed
 
     def _overrun_s(self, plan: Plan) -> float:
         """Returns the CPU time at which a run is ended early. A quota that the user has set replaces it."""
@@ -403,6 +396,7 @@ class Invocation:
     def _results(self, jobs: Iterator[Job | None]) -> Iterator[_Ended]:
         for job, found in () if self._is_stopped else self._runner.as_completed(jobs):
             if not found.is_abandoned:
+                self._pooled[job.plan.target.name] = self._pooled[job.plan.target.name].plus(found.sampled)
                 yield job, found
             if self._is_stopped:
                 return

@@ -2,14 +2,12 @@
 
 import json
 import shlex
-import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.options import (
     json_option,
@@ -22,7 +20,6 @@ from splitbrain.harness.cli.usage import GroupedCommand
 from splitbrain.harness.terminal.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.plans.plan import Plan
     from splitbrain.harness.running.outcome import Outcome
 
 
@@ -59,8 +56,8 @@ def command(
       splitbrain run test_orders.py::test_every_order_ships --fault kill
       splitbrain run --plan plan.yaml
     """
+    from splitbrain.harness.batch.longer_runs import execute_with_enough_time
     from splitbrain.harness.cli.plan_options import _planned, plan_from
-    from splitbrain.harness.explaining.runs import execute
     from splitbrain.harness.failures.terminal import explained, show_run
     from splitbrain.harness.plans.admission import refuse_unused_options, require_suitable
     from splitbrain.harness.plans.experiment import resolve
@@ -79,10 +76,7 @@ def command(
     if note := admission.hints_before_run(experiment):
         echo(f"note: {note}", err=True)
     with RunProgress(experiment.plan) as live:
-        outcome = execute(experiment, runs_root, live, with_replay=False)
-        if longer := _plan_for_late_writes(outcome):
-            shutil.rmtree(outcome.folder.path, ignore_errors=True)  # its report would call them lost
-            outcome = execute(resolve(longer), runs_root, live, with_replay=False)
+        outcome = execute_with_enough_time(experiment, runs_root, live)
     outcome = explained(outcome)
     without_faults = _without_faults(outcome, target)
     if as_json:
@@ -95,17 +89,6 @@ def command(
             violated = printed_checker_name(stopped["claim"])
             echo(f"  the load was stopped after {stopped['event']:,} events: {violated} was violated")
     return outcome.verdict.exit_code
-
-
-def _plan_for_late_writes(outcome: Outcome) -> Plan | None:
-    """Returns the plan with a longer wait, if that is all that a failed run lacked, and the user has set no limit."""
-    plan = outcome.experiment.plan
-    if outcome.verdict is not Verdict.FAIL or plan.recovery or plan.patience is not None:
-        return None
-    from splitbrain.harness.failures.findings import is_reduction_enabled
-    from splitbrain.harness.running.run import plan_with_enough_time
-
-    return plan_with_enough_time(outcome) if is_reduction_enabled(plan) else None
 
 
 def _without_faults(outcome: Outcome, target: str | None) -> str:

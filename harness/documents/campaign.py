@@ -418,6 +418,22 @@ class ExcusedExits(TypedDict):
     first_seed: int
 
 
+class QuotedError(TypedDict):
+    """An example of the errors that differ only in their numbers."""
+
+    error: str
+    times: int
+
+
+class ServerErrorsItem(TypedDict):
+    """The errors that a target's running servers returned outside the faults, in the runs that passed."""
+
+    target: str
+    errors: int
+    requests: int
+    commonest: list[QuotedError]
+
+
 class RefusedFeatures(TypedDict):
     """The features of Linux that a target's programs requested, and that the simulator lacks."""
 
@@ -518,8 +534,9 @@ class CampaignDocument(RunCounts):
     never_hit: list[NeverHit]
     log_notes: list[LogNote]
     excused_exits: NotRequired[list[ExcusedExits]]
-    """Those of the current build, as are `refused_features`."""
+    """Those of the current build, as are `refused_features` and `server_errors`."""
     refused_features: NotRequired[list[RefusedFeatures]]
+    server_errors: NotRequired[list[ServerErrorsItem]]
     overload: list[OverloadSummary]
     amplification: list[Amplification]
     isolation: list[IsolationRow]

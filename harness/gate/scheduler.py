@@ -12,6 +12,7 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, KnownFailure, Violation
 from splitbrain.harness.batch.judged_run import Job, Keep, Observe
+from splitbrain.harness.batch.longer_runs import has_deadline
 from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
 from splitbrain.harness.batch.runner import Runner, Steps
 from splitbrain.harness.documents.run import Finding
@@ -271,9 +272,8 @@ def _job(started: StartedRun, settings: Settings) -> Job:
     job = Job(plan, expects, keep, _OBSERVERS.get(run.purpose), is_measuring=run.purpose.measures, tag=started)
     if may_prove_fix:
         return replace(job, subjects=subjects)
-    has_deadline = any(case.plan.recovery or case.plan.patience is not None for case in cases)
     # Each loss that a baseline accepts would pay for a long wait.
-    return replace(job, may_wait_longer=findings.is_reduction_enabled(plan) and not (has_deadline or accepted))
+    return replace(job, may_wait_longer=not (accepted or any(has_deadline(case.plan) for case in cases)))
 
 
 # Reduces the failures that a gate shows.

@@ -68,6 +68,9 @@ PROBE_TIMEOUT_S = 5.0
 PROBES_MIN = 8
 """The number of failed attempts without which a kind of operation does not count as broken."""
 
+RecoveryCheck = Literal["brief", "usual", "long"]
+"""Which bad requests after the faults prolong a run: more than chance explains, also new ones, or any of very many."""
+
 CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""
 
@@ -84,12 +87,20 @@ def markers(history: History, f: str) -> Iterator[Operation]:
     return map(migrations.probe, found) if f == PROBE else found
 
 
-def is_silence(type: Type, error: Any) -> bool:
-    """Returns whether an operation with this outcome timed out, or found no node to connect to."""
+PATIENCE_NS = 1_900_000_000
+"""A shorter timeout than the usual 2 s does not show that an operation is broken."""
+
+
+def is_silence(type: Type, error: Any, took_ns: int) -> bool:
+    """Returns whether an operation with this outcome timed out, or found no node to connect to.
+
+    A driver may name its own timeout in any way, so that is recognized by its length, and by the lack of a code.
+    """
     fields = error if isinstance(error, Mapping) else {}
-    if type is Type.INFO:
-        return "timeout" in f"{fields.get('type')} {fields.get('class')}".lower()
-    return type is Type.FAIL and fields.get("type") == "no-client"
+    if type is not Type.INFO:
+        return type is Type.FAIL and fields.get("type") == "no-client"
+    is_declared = fields.get("type") == "timeout" or fields.get("class") == TimeoutError.__name__
+    return is_declared or (took_ns >= PATIENCE_NS and fields.keys().isdisjoint(("code", "status")))
 
 
 def command_executions(history: History) -> Iterator[tuple[Operation, Operation | None]]:

@@ -36,7 +36,7 @@ from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history import operation
-from splitbrain.harness.history.events import Arrivals, Form
+from splitbrain.harness.history.events import Arrivals, Form, RecoveryCheck
 from splitbrain.harness.images.downloads import Package
 from splitbrain.harness.plans import inputs, migrations, script, syntax, targets
 from splitbrain.harness.plans import script as plans_script
@@ -246,6 +246,7 @@ class Plan(Strict):
       and it is the default of `patience`. A plan that sets it to 0 has neither.
     - `patience`: the time after the last heal for which the final reads are repeated while the system has not settled.
       Unlike `recovery`, it claims nothing about the service. By default, it is 90 s, or more for a slow target.
+    - `recovery_check`: how far the load goes on after the faults for errors that are too few to rule out chance.
     - `served_min`: the share of operations that must succeed for a pass, of those that have no known reason to fail.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.
@@ -291,6 +292,7 @@ class Plan(Strict):
     settle: Duration = 5.0
     recovery: Duration = 0.0
     patience: Duration | None = None
+    recovery_check: RecoveryCheck = "usual"
     served_min: float = Field(_SERVED_MIN, ge=0, le=1)
     seed: int = Field(ge=0, lt=1 << 63)
     load_seed: int | None = Field(None, ge=0, lt=1 << 63)

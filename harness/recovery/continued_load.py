@@ -4,30 +4,39 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from splitbrain.harness.generators import Answer, Context, Generator
+from splitbrain.harness.generators import Answer, Context, Generator, Pending
 from splitbrain.harness.generators.protocol import NOTHING, PENDING, Liftable, lift, node
 from splitbrain.harness.history.answers import is_refused_cas
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.recovery.clients import Replies, Wait
 from splitbrain.harness.verdicts.attempts import Attempt, function_of
-from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad, Request
+from splitbrain.harness.verdicts.comparison import CLEAR_COUNT, SAMPLE_MAX, RecordedLoad, Request, Sample, bad_requests
 from splitbrain.harness.verdicts.recovery import Shortfall
 
 SAMPLE_MIN = 50
 """The fewest requests that show a recovery. They miss an error of one in ten once in 200 runs."""
 
-_GAPS = 5
-"""A sample is this many times as long as the longest gap between failures, which may be rare or come in spells."""
+LONG_SAMPLE = 1000
+"""The same for a long check. They miss an error of one in 300 once in 30 runs."""
 
-_CLEAR_COUNT, _CLEAR_NS = 30, 10_000_000_000
-"""The last sample may end with this many bad requests, once it is too long to fit into an election or a snapshot."""
+_GAPS = 5
+"""A sample is this many times as long as the longest gap between bad requests, which may be rare or come in spells."""
+
+_CLEAR_NS = 10_000_000_000
+"""The last sample may end with many bad requests, once it is too long to fit into an election or a snapshot."""
+
+LAST_WAITS = 3
+"""With few, it may take this multiple of the time to recover. At a low rate, a rare error needs that long to show."""
+
+_REFUSED_MAX, _PAUSE_NS = 200, 50_000_000
+"""After so many requests, the load pauses between those that a node refuses anyway. That is cheaper, and not idle."""
 
 
 class Continuation:
     """Follows a load that goes on, and says when it may end.
 
     It may end once its latest requests have no shortfall, and it has taken the `fewest`. Until the end of `wait`, a
-    shortfall only means that the system is not back yet. A last sample then begins afresh, and may take as long again.
+    shortfall only means that the system is not back yet. A last sample then begins afresh, and grows until it is clear.
 
     `requests` are those since the heal. `awaited` has the functions to be served, and how long to wait for a try.
     """
@@ -41,8 +50,10 @@ class Continuation:
         fewest: int = SAMPLE_MIN,
         awaited: Mapping[str, float] | None = None,
     ) -> None:
-        self._taken = 0
         self.is_over = False
+        self.paused_until_ns = 0
+        self._taken = 0
+        self._is_thinned = False
         self._load = load
         self._wait = wait
         self._removed = removed
@@ -65,26 +76,43 @@ class Continuation:
             self._tried[f] = self._taken
             if is_served:
                 del self._awaited[f]
-        is_due = self._wait.left_s <= (-self._wait.allowed_s if self._is_last else 0)
-        if self._taken >= self._next_check or (not is_served if self.is_over else is_due):
+        if self._taken >= self._next_check or (not is_served if self.is_over else self._is_due):
             self._check()
+        if self._is_thinned:
+            self.paused_until_ns = attempt.completed_ns + _PAUSE_NS
+
+    @property
+    def _is_due(self) -> bool:
+        return self._wait.left_s <= (-LAST_WAITS * self._wait.allowed_s if self._is_last else 0)
 
     def _check(self) -> None:
         """Compares the latest sample. That reads all of it, so the next check waits until a tenth is new."""
         if not self._is_last:
-            self._size = _sample_size(self._requests)
+            self._size = max(self._sample_size(), self._fewest)
         sample = self._requests if self._is_last else self._requests[-self._size :]
         found = {(one.kind, one.slow_ns): one for one in self._load.shortfalls(sample)}
         self._note(found)
         self._next_check = self._taken + max(len(sample), SAMPLE_MIN) // 10
+        self._is_thinned = self._taken >= _REFUSED_MAX and any(map(self._load.is_turned_away, found.values()))
         if self._is_last:
             is_decided = any(map(_is_clear, found.values())) if found else len(sample) >= self._size
-            self.is_over = is_decided or len(sample) >= SAMPLE_MAX * _GAPS or self._wait.left_s <= -self._wait.allowed_s
-        elif self._wait.left_s <= 0 and found:
+            self.is_over = is_decided or len(sample) >= SAMPLE_MAX * _GAPS or self._is_due
+        elif self._is_due and found:
             self._is_last, self._requests, self.is_over = True, [], False
         else:
             is_awaiting = self._taken < max([self._fewest, *(self._tried[f] + gap for f, gap in self._awaited.items())])
-            self.is_over = not found and not (is_awaiting and self._wait.left_s > 0)
+            self.is_over = not found and (self._is_due or not is_awaiting)
+
+    def _sample_size(self) -> int:
+        """A sample also has a third of all requests, so that a long shortfall does not end with one lucky stretch."""
+        latest = self._requests[-SAMPLE_MAX:]
+        places = [0, *(place for place, request in enumerate(latest) if self._load.is_bad(request))]
+        gap = max((later - earlier for earlier, later in pairwise(places)), default=0)
+        return min(max(SAMPLE_MIN, _GAPS * gap, len(self._requests) // 3), SAMPLE_MAX)
+
+    def sample(self) -> Sample:
+        """Returns the figures of all requests. The last few would be chosen for being good."""
+        return self._load.sample_of(self._requests)
 
     def shortfalls(self) -> list[Shortfall]:
         """Returns the latest state of each shortfall. It counts as ended if the workload ran out before the wait."""
@@ -96,26 +124,12 @@ class Continuation:
         for subject, latest in found.items():
             earlier = self._shortfalls.get(subject, latest)
             # An ended shortfall keeps the figures of its worst sample. In its latest, hardly anything is left of it.
-            kept = latest if self._is_last else max(latest, earlier, key=_bad_requests)
+            kept = latest if self._is_last else max(latest, earlier, key=lambda one: bad_requests(one.counts))
             self._shortfalls[subject] = kept._replace(since_ns=earlier.since_ns, at_ns=latest.at_ns, has_ended=False)
 
 
-def _sample_size(requests: Sequence[Request]) -> int:
-    """A sample also has a third of all requests, so that a long shortfall does not end with one lucky stretch."""
-    latest = requests[-SAMPLE_MAX:]
-    places = [0, *(place for place, request in enumerate(latest) if request.has_failed)]
-    gap = max((later - earlier for earlier, later in pairwise(places)), default=0)
-    return min(max(SAMPLE_MIN, _GAPS * gap, len(requests) // 3), SAMPLE_MAX)
-
-
-def _bad_requests(shortfall: Shortfall) -> int:
-    return sum(bad for bad, _ in shortfall.counts.values())
-
-
 def _is_clear(shortfall: Shortfall) -> bool:
-    serving = [bad for bad, total in shortfall.counts.values() if bad < total]
-    bad = sum(serving) or _bad_requests(shortfall)  # a standby's refusals show nothing
-    return bad >= _CLEAR_COUNT and shortfall.lasted_ns >= _CLEAR_NS
+    return bad_requests(shortfall.counts) >= CLEAR_COUNT and shortfall.lasted_ns >= _CLEAR_NS
 
 
 @node
@@ -128,6 +142,8 @@ class Continued(Generator):
     def op(self, ctx: Context) -> Answer:
         if self.continuation.is_over:
             return (None, None) if ctx.free == ctx.threads else (PENDING, self)
+        if ctx.time < self.continuation.paused_until_ns:
+            return Pending(self.continuation.paused_until_ns), self
         op, load = self.load.op(ctx)
         return op, None if load is None else Continued(self.continuation, load)
 

@@ -2,6 +2,7 @@
 
 1. Before the load, `Baseline` counts the nodes that serve the workload's probe.
 2. After the last heal, the load goes on if it has ended in a shortfall, because an idle system may recover.
+   If it has ended during a fault, only its reads do.
 3. After all other checks, `Counting` repeats the probe, and then the load goes on until it has no shortfall.
 
 The operations of the last step are markers, so no checker of data sees them. They come last, because a write could
@@ -25,9 +26,11 @@ from splitbrain.harness.generators import (
     Generator,
     clients,
     concat,
+    cycle,
     nemesis,
     phases,
     sleep,
+    stagger,
     synchronize,
     time_limit,
 )
@@ -42,6 +45,8 @@ from splitbrain.harness.interpreter.scheduler import OperationRecorder
 from splitbrain.harness.plans.experiment import Experiment, patience_s
 from splitbrain.harness.recovery.clients import Clients, ProbeLog, Replies, Wait
 from splitbrain.harness.recovery.continued_load import (
+    LAST_WAITS,
+    LONG_SAMPLE,
     SAMPLE_MIN,
     Continuation,
     Continued,
@@ -52,9 +57,9 @@ from splitbrain.harness.recovery.continued_load import (
     UntilServed,
 )
 from splitbrain.harness.recovery.serving_nodes import Baseline, Counting
-from splitbrain.harness.verdicts import recovery, rule
+from splitbrain.harness.verdicts import attempts, recovery, rule
 from splitbrain.harness.verdicts.attempts import TXN
-from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad
+from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad, Sample
 from splitbrain.harness.verdicts.coverage import coverage
 from splitbrain.harness.verdicts.failovers import removed_nodes
 from splitbrain.harness.verdicts.judge import PROBES
@@ -76,8 +81,8 @@ _SHORT_LOAD = 5000
 _OVERTIME_S = 300.0
 """The time that a step gets beyond its waits, for the timeouts of its requests."""
 
-_WAITS_MAX = 5
-"""The last step may wait three times for the probes, and twice for the load."""
+_WAITS_MAX = 4 + LAST_WAITS
+"""The last step may wait three times for the probes, once for the load, and then for its last sample."""
 
 _RECOVERIES = 10
 """Without a bound, a plan with a `patience` of 0 allows this multiple of the target's recovery time, or a minute."""
@@ -179,22 +184,48 @@ class Probes:
         return [*in_time, *under_load, self._until_served(_unlucky, _SECOND_CHANCE_S)]
 
     def _while_short(self, ctx: Context) -> Liftable:
-        """A load that has served nothing through its last heals goes on even if it has ended during a fault."""
+        """Writes would hide what the last fault has lost, unless the load has had its chance to overwrite that."""
         history = self._history()
         if not (faults := recovery.injected_faults(history)) or _may_stop_for_good(history):
             return None
-        load, healed_ns = RecordedLoad(history, self._experiment.workload), recovery.last_heal_ns(history)
-        collapses = recovery.collapses_until(load_end_ns(history), client_answers(history), faults)
-        fewest = SAMPLE_MIN if any(collapse.is_last for collapse in collapses) else 0
-        wait = Wait(self._journal, max(healed_ns, load_end_ns(history)), self._allowed_s)
+        load, healed_ns = self._recorded(history), recovery.last_heal_ns(history)
         since_heal = load.between(healed_ns, None, limit=SAMPLE_MAX)
+        collapses = recovery.collapses_until(load_end_ns(history), client_answers(history), faults)
+        operations: Generator | None = self._resumed()
+        if any(collapse.is_last for collapse in collapses):
+            fewest = SAMPLE_MIN
+        elif len(since_heal) >= SAMPLE_MIN:
+            fewest = 0
+        else:
+            operations, since_heal, fewest = self._latest_reads(history), [], PROBES_MIN
+        if operations is None:
+            return None
+        wait = Wait(self._journal, max(healed_ns, load_end_ns(history)), self._allowed_s)
         self._under_load = Continuation(load, wait, removed_nodes(history), since_heal, fewest)
         replies = Replies(self._experiment.workload, history)
         replies.on_attempt = self._under_load.take
-        return None if self._under_load.is_over else Reporting(replies, self._continued(self._under_load))
+        return None if self._under_load.is_over else Reporting(replies, Continued(self._under_load, operations))
 
-    def _continued(self, continuation: Continuation) -> Generator:
-        return Continued(continuation, Deferred(lambda ctx: self.remembering(self._load.resumed(ctx))))
+    def _latest_reads(self, history: History) -> Generator | None:
+        """Repeats the reads among the load's last requests, at its whole rate, if many of those requests have failed.
+
+        Only a workload with a probe is known to allow operations that its generator has not drawn.
+        """
+        answers, rate = client_answers(history), self._experiment.workload.rate
+        latest = range(len(answers))[-SAMPLE_MIN:]
+        if not self.baseline.prober or answers.served.count(0, latest.start) < PROBES_MIN:
+            return None
+        unconditional = attempts.unconditional_functions(history)
+        invoked = (attempts.invocation_in(history, row) for row in latest if answers.effect[row] is READ)
+        if not (reads := [Operation(op.f, op.key, op.value) for op in invoked if op.f in unconditional]):
+            return None
+        return stagger(1 / rate, cycle(reads)) if rate else cycle(reads)
+
+    def _recorded(self, history: History) -> RecordedLoad:
+        return RecordedLoad(history, self._experiment.workload, self._experiment.plan.recovery_check)
+
+    def _resumed(self) -> Generator:
+        return Deferred(lambda ctx: self.remembering(self._load.resumed(ctx)))
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         """Continues the load until some kinds of operation are served. It awaits none that the load never makes."""
@@ -202,7 +233,7 @@ class Probes:
         def continued(ctx: Context) -> Liftable:
             if not (kinds := frozenset(kinds_of(self._history())) - _never_drawn(self._experiment.workload)):
                 return None
-            return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
+            return UntilServed(kinds, self._resumed())
 
         return time_limit(limit_s, generators.clients(Deferred(continued)))
 
@@ -267,30 +298,33 @@ class Probes:
         """Records the end of the comparison even if a shortfall has cut it short."""
         log, prober = ProbeLog(self._journal, self._experiment.workload, history), self.baseline.prober
         allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
-        load, may_pass, keys = RecordedLoad(history, self._experiment.workload), True, 0
+        load, may_pass, keys = self._recorded(history), True, 0
         if prober:
             deadline = Wait(self._journal, recovery.last_heal_ns(history), self._bound_s)
             counting = Counting(self.baseline, prober, log, history, load, allowed_s, deadline)
             async with self._late_clients.session(log.take) as ask:
                 may_pass = await counting.has_recovered(ask)
             keys = counting.probed_keys
-        if may_pass and allowed_s and not recovery.lasting_shortfalls(history):
-            await self._continue_load(load, log)
-        compared = recovery.Comparison(keys, len(prober.keys) if prober else 0, list(self._not_probed(history)))
+        may_go_on = may_pass and allowed_s and not recovery.lasting_shortfalls(history)
+        sample = await self._continue_load(load, log) if may_go_on else Sample()
+        assumptions = list(self._not_probed(history))
+        compared = recovery.Comparison(keys, len(prober.keys) if prober else 0, assumptions, list(sample))
         self._journal.mark(recovery.RECOVERY, compared._asdict())
 
-    async def _continue_load(self, load: RecordedLoad, log: ProbeLog) -> None:
+    async def _continue_load(self, load: RecordedLoad, log: ProbeLog) -> Sample:
         """Without faults, there is nothing to compare, and the load only tries the kinds that have yet to succeed."""
         history, plan = self._history(), self._experiment.plan
         answers, has_faults = client_answers(history), bool(recovery.injected_faults(history))
         unserved = _not_served_since(history, recovery.last_heal_ns(history) if self._bound_s or has_faults else 0)
         awaited = {f: _UNTRIED_GAPS * len(answers) / answers.f.count(answers.fs.index(f)) for f in unserved}
         wait = Wait.from_now(self._journal, self._allowed_s)
-        continuation = Continuation(load, wait, removed_nodes(history), (), SAMPLE_MIN if has_faults else 0, awaited)
+        fewest = LONG_SAMPLE if plan.recovery_check == "long" else SAMPLE_MIN
+        continuation = Continuation(load, wait, removed_nodes(history), (), fewest if has_faults else 0, awaited)
         log.on_attempt = continuation.take
         nodes = self._experiment.system.serving
-        await self._late_clients.perform(self._continued(continuation), nodes, plan.concurrency, log.take)
+        await self._late_clients.perform(Continued(continuation, self._resumed()), nodes, plan.concurrency, log.take)
         self._record(continuation)
+        return continuation.sample()
 
     def _not_probed(self, history: History) -> Iterator[str]:
         """Says what only a probe could have compared."""

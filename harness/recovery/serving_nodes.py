@@ -165,7 +165,7 @@ class Prober:
                 async with turns[key]:
                     own = await self.probe(ask, node, key)
                 exchanges[key] += own
-                if any(is_silence(completed.type, completed.error) for *_, completed in own):
+                if any(is_silence(end.type, end.error, end.time - invoked.time) for _, invoked, end in own):
                     return
 
         await asyncio.gather(*map(probe_keys, dict.fromkeys(node for nodes in nodes_of.values() for node in nodes)))

@@ -86,7 +86,7 @@ def assess(
     corrected = corrections.corrected(ruled.claims, run)
     claims, notes = corrected.claims, [*corrected.notes, *ruled.notes]
     if claims and all(claim.verdict is Verdict.PASS for claim in claims):
-        notes += filter(None, [coverage.errors_outside_faults(history)[0]])
+        notes += filter(None, [str(coverage.errors_outside_faults(history))])
     judged = {claim.id for claim in claims}
     crashed = corrections.crashed_nodes([claim for claim in ruled.claims if claim.id in judged])
     failures = heal_failures(history, crashed)

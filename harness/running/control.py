@@ -72,7 +72,10 @@ def record(outcome: Outcome, execute: Execute) -> None:
         shortfalls = recovery.shortfalls(outcome.history)
         # The system was idle while it waited for a probe, so that time need not be repeated under load.
         ends_ns = (one.at_ns if one.keys is None else plan.time * 1e9 + one.lasted_ns for one in shortfalls.values())
-        control = _control(_bare_load(plan, outcome.experiment, max(ends_ns) / 1e9), execute)
+        is_of_load = all(shortfall.keys is None for shortfall in shortfalls.values())
+        control = _control(_bare_load(plan, outcome.experiment, plan.time), execute) if is_of_load else None
+        if not (control and all(_shows_plainly(control, shortfall) for shortfall in shortfalls.values())):
+            control = _control(_bare_load(plan, outcome.experiment, max(ends_ns) / 1e9), execute)
         answers = [_answer(event, shortfall, control) for event, shortfall in shortfalls.items()]
         folder.write(folder.control, json.dumps(answers, indent=1) + "\n")
 
@@ -89,6 +92,7 @@ def _bare_load(plan: Plan, experiment: Experiment, load_s: float) -> Plan:
         "statements": forms_of(plan, experiment.target),  # or else the seed would choose others
         "time": _ROUNDING_S * ceil(max(load_s, plan.time) / _ROUNDING_S),
         "expect": [NO_CLAIM],
+        "recovery_check": "usual",
         "quotas": plan.quotas.model_copy(update={"cpu": None}),
     }
     fields |= dict.fromkeys(("seed", "warm_up", "extend", "await_recovery", "settle", "patience", "recovery"), 0)
@@ -109,17 +113,21 @@ def _control(plan: Plan, execute: Execute) -> _Control:
     return _shared[key]
 
 
+def _shows_plainly(control: _Control, shortfall: Shortfall) -> bool:
+    """A limit that the load exceeds shows in a short control run. Few bad requests there would explain nothing."""
+    counts = comparison.counts_of(_requests_about(shortfall, control), shortfall.slow_ns)
+    is_worse = comparison.is_worse(shortfall.counts, counts, is_slow=bool(shortfall.slow_ns))
+    return comparison.bad_requests(counts) >= comparison.CLEAR_COUNT and not is_worse
+
+
 def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShortfall:
     """The control shows a shortfall if it is about as bad in all, or as bad in any period: a restart shifts timers."""
-    requests = [request for request in control.requests if _is_about(shortfall, request)]
-    if shortfall.is_timeout:
-        requests = [Request(attempt, attempt.reply is Reply.TIMED_OUT) for attempt, _ in requests]
-    requests = [request for request in requests if request.attempt.invoked_ns >= control.end_ns // _START_SHARE]
+    requests = _requests_about(shortfall, control)
     whole = comparison.counts_of(requests, shortfall.slow_ns)
     periods = (comparison.counts_of(period, shortfall.slow_ns) for period in _periods(requests, shortfall, control))
     if shortfall.keys is not None:
         showing = [one for one in (whole, *periods) if len(comparison.refusing_nodes(one)) >= len(shortfall.counts)]
-    elif whole and not comparison.is_worse(shortfall.counts, whole, shortfall.slow_ns):
+    elif whole and not comparison.is_worse(shortfall.counts, whole, is_slow=bool(shortfall.slow_ns)):
         showing = [whole]
     else:  # a good period would seem as bad only because it is too short to tell
         bad_periods = (counts for counts in periods if any(bad for bad, _ in counts.values()))
@@ -129,8 +137,13 @@ def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShor
     return {"event": event, "figure": figure, "is_shown": bool(showing), "is_served": is_served}
 
 
-def _is_about(shortfall: Shortfall, request: Request) -> bool:
-    return request.attempt.kind == shortfall.kind and set(shortfall.keys or ()).issubset(request.attempt.keys)
+def _requests_about(shortfall: Shortfall, control: _Control) -> list[Request]:
+    keys, began_ns = set(shortfall.keys or ()), control.end_ns // _START_SHARE
+    return [
+        Request(attempt, attempt.reply is Reply.TIMED_OUT if shortfall.is_timeout else has_failed)
+        for attempt, has_failed in control.requests
+        if attempt.kind == shortfall.kind and keys.issubset(attempt.keys) and attempt.invoked_ns >= began_ns
+    ]
 
 
 def _periods(requests: Sequence[Request], shortfall: Shortfall, control: _Control) -> Iterator[list[Request]]:

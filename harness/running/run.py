@@ -8,7 +8,6 @@ failure remains a violation.
 
 import json
 import logging
-import math
 import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -30,7 +29,6 @@ from splitbrain.harness.documents.run import EarlierResult, EarlierStats, Findin
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.generators import Generator, lift
 from splitbrain.harness.history.events import EXIT, NO_CRASH, markers
-from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.impact.measuring import has_waited
@@ -39,19 +37,17 @@ from splitbrain.harness.loads.load import SYSTEM_FIELDS, Rehearse
 from splitbrain.harness.observers.live_checks import Stop, Watched, watched_claims, watched_until_violation
 from splitbrain.harness.observers.monitors import shorten_logs
 from splitbrain.harness.plans import migrations, targets
-from splitbrain.harness.plans.experiment import Experiment, patience_s, resolve, stated_bound_s
+from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.loads import time_to_recover_s
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.stored import write_plan
 from splitbrain.harness.plans.targets import ISOLATION, with_protocol_option
-from splitbrain.harness.recovery.settling import awaited_claims, time_to_settle_s
 from splitbrain.harness.running import assessment, cache, control, own_files, refused_calls
 from splitbrain.harness.running.admission import admit, with_packages
 from splitbrain.harness.running.assessment import assess, joined
 from splitbrain.harness.running.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.outcome import Outcome, last_error
 from splitbrain.harness.running.simulation import run_in_simulation
-from splitbrain.harness.running.withdrawals import RecordedRun
 from splitbrain.harness.secrets import masks
 from splitbrain.harness.verdicts.crashes import NEVER_STARTED
 
@@ -193,13 +189,13 @@ def record_and_judge(experiment: Experiment, folder: RunFolder, progress: Progre
         if progress:
             progress.phase("repeating without faults")
         with explaining("the control run failed", _log.debug):  # the run's doubts then remain
-            control.record(outcome, _side_run)
+            control.record(outcome, side_run)
         outcome = assessed()
     return assessment.with_warnings(outcome)
 
 
 @contextmanager
-def _side_run(plan: Plan) -> Iterator[Outcome]:
+def side_run(plan: Plan) -> Iterator[Outcome]:
     """Executes and judges a plan in a temporary directory, to answer a question about another run."""
     token = client.issued_token()
     try:
@@ -207,45 +203,6 @@ def _side_run(plan: Plan) -> Iterator[Outcome]:
             yield record_and_judge(run.experiment, run.folder)
     finally:
         client.remember_token(token)  # the other run's results are still to be masked
-
-
-_LONG_WAIT_S = 75 * 60.0
-"""An hour is a common time after which a queue takes a job back from a silent worker."""
-
-_LONG_WAIT_CPU_S = 10.0
-"""Each true loss pays this before its verdict. It lets an idle queue on PostgreSQL wait for about 25 minutes."""
-
-_DELAYS_ALLOWED = 2
-"""A later run may use the same plan with another seed, and then meet a longer delay."""
-
-
-def plan_with_enough_time(outcome: Outcome) -> Plan | None:
-    """Replays a failed simulation with a long wait, if its writes may only be late. If so, returns a plan that passes.
-
-    Call it only if the user has set no deadline. A target that states its recovery time has had ten times that.
-    """
-    experiment, failed = outcome.experiment, [claim for claim in outcome.claims if claim.verdict is Verdict.FAIL]
-    plan, history = experiment.plan, outcome.history
-    awaited = {claim.id for claim in awaited_claims(experiment) if not stated_bound_s(claim.expect)}
-    if not (history and failed and awaited.issuperset(claim.id for claim in failed)):
-        return None
-    if plan.cluster.name != "sim" or experiment.target.recovery_s or not has_waited(history, patience_s(experiment)):
-        return None
-    if RecordedRun.of(outcome).proven_before(phase_marks(history)["final"].time, failed):
-        return None
-    cpu_s = _LONG_WAIT_CPU_S + outcome.stats.get("wall_s", 0)
-    longer = _with_wait(plan, _LONG_WAIT_S).with_quotas({"cpu": cpu_s})
-    with explaining("the replay with a long wait failed", _log.debug), _side_run(longer) as replay:
-        passed = {claim.id for claim in replay.claims if claim.verdict is Verdict.PASS}
-        if replay.history and passed.issuperset(claim.id for claim in failed):
-            return _with_wait(plan, math.ceil(_DELAYS_ALLOWED * time_to_settle_s(replay.history)))
-    return None
-
-
-def _with_wait(plan: Plan, wait_s: float) -> Plan:
-    """Raises the settings that bound the wait. A plan that has neither gets a `patience`, which claims nothing."""
-    stated = [name for name in ("patience", "recovery") if getattr(plan, name)]
-    return plan.model_copy(update=dict.fromkeys(stated or ["patience"], wait_s))
 
 
 def keep(outcome: Outcome, *, with_report: bool = True) -> Outcome:

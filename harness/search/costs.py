@@ -24,6 +24,7 @@ from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.faults import Effect, fault_spans, installed_description, phase_marks
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans.plan import Plan, PluginSpec
+from splitbrain.harness.recovery.continued_load import LAST_WAITS
 
 if TYPE_CHECKING:
     from splitbrain.harness.search.profile import Profile
@@ -367,13 +368,13 @@ def overrun_s(plan: Plan, profile: Profile, expected_cpu_s: float = 0) -> float:
     """Returns the CPU time at which a run has cost far more than its estimate, or infinity if it has none.
 
     `expected_cpu_s` follows from the runs on this machine. A run may wait for its failovers and twice for a recovery on
-    top, and its load may go on for as long, so that a system which stays down is still blamed.
+    top, and its load may go on for longer, so that a system which stays down is still blamed.
     """
     if profile.costs is None:
         return inf
     costs, estimate = _costs(plan, profile), max(cost_s(plan, profile), expected_cpu_s)
     waiting = (plan.failover_waits + 2) * plan.recovery * costs.loaded(THIN_RATE)
-    extension = (plan.extend + 2 * plan.recovery) * _load_cost(plan, costs) / plan.time
+    extension = (plan.extend + (1 + LAST_WAITS) * plan.recovery) * _load_cost(plan, costs) / plan.time
     values = plan.value_size * plan.time * (_rate(plan) or 0) * _COST_PER_BYTE
     return max(_OVERRUN * estimate, RUN_MAX) + _OVERRUN * waiting + extension + values
 

@@ -33,6 +33,7 @@ from splitbrain.harness.search.recorded_run import Exits, excused_exits, refused
 from splitbrain.harness.search.schedule import AT_RANDOM, ScriptedSchedule
 from splitbrain.harness.search.situations import Observation
 from splitbrain.harness.search.space import SearchSpace
+from splitbrain.harness.verdicts.coverage import ServerErrors, errors_outside_faults
 from splitbrain.harness.verdicts.failovers import failovers
 from splitbrain.harness.verdicts.rule import killed_by_faults
 
@@ -66,6 +67,7 @@ class Effects:
         has_missed_load: See `Run.has_missed_load`.
         exits: The exits that a restart policy has excused.
         refused: The features of Linux that the simulator has refused.
+        server_errors: See `Run.server_errors`.
         is_unconnected: See `Run.is_unconnected`.
         files: The hashes of the files that make up the build, by path.
     """
@@ -82,6 +84,7 @@ class Effects:
     has_missed_load: bool = False
     exits: tuple[Exits, ...] = ()
     refused: tuple[str, ...] = ()
+    server_errors: ServerErrors = field(default_factory=ServerErrors)
     is_unconnected: bool = False
     files: Mapping[str, str] = field(default_factory=dict)
 
@@ -116,6 +119,7 @@ class EffectsObserver:
             has_missed_load=_has_missed_load(outcome) or _has_thwarted_command(outcome),
             exits=excused_exits(outcome),
             refused=refused_features(outcome),
+            server_errors=errors_outside_faults(outcome.history) if outcome.history else ServerErrors(),
             is_unconnected=outcome.unconnected is not None and not outcome.unconnected.proxies,
             files=_files_of_build(outcome),
         )

@@ -31,6 +31,7 @@ from splitbrain.harness.impact.overload import Ratio
 from splitbrain.harness.search.experiments import Attempt
 from splitbrain.harness.search.situations import Circumstances
 from splitbrain.harness.test_output.logs import generalized_failure
+from splitbrain.harness.verdicts.coverage import ServerErrors
 from splitbrain.harness.verdicts.rule import RunResult, result_of
 
 if TYPE_CHECKING:
@@ -85,10 +86,11 @@ def _safe_property(stored: Property) -> Property:
     return Property(kind, message, location, stored.hit)
 
 
-_USUAL = Circumstances()
+_USUAL, _NO_ERRORS = Circumstances(), ServerErrors()
 _WITH_DEFAULTS = PlainSerializer(reading.fields_of, return_type=Json)
 
 _Ratio = Annotated[Ratio, ValidateAs(tuple[Text, Text, Text, Count, Count], _safe_ratio)]
+_ServerErrors = Annotated[ServerErrors, ValidateAs(tuple[Count, Count, Items[tuple[Text, Count]]], ServerErrors._make)]
 _Property = Annotated[Property, AfterValidator(_safe_property), always_written("location", "hit"), _WITH_DEFAULTS]
 
 
@@ -196,6 +198,8 @@ class Run:
     """The exits that a restart policy has excused."""
     refused: Items[Text] = ()
     """The features of Linux that the simulator has refused to the programs."""
+    server_errors: _ServerErrors = _NO_ERRORS
+    """The errors that running servers returned outside the faults."""
     is_unconnected: StrictBool = False
     """Whether the run had several nodes, and none of them contacted another."""
 

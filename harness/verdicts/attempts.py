@@ -12,7 +12,7 @@ from splitbrain.harness.history.answers import (
     declared_effects,
     is_refused_cas,
 )
-from splitbrain.harness.history.events import COMMAND, is_silence, is_unserved
+from splitbrain.harness.history.events import COMMAND, PATIENCE_NS, is_silence, is_unserved
 from splitbrain.harness.history.faults import FaultSpan, Status
 from splitbrain.harness.history.operation import (
     CONSUME,
@@ -44,9 +44,6 @@ _EFFECTS = {adjective: effect for effect, adjective in _ADJECTIVES.items()}
 
 CONFLICTS = (200, 400, 402, 404, 409, 410, 412, 422, 423)
 """The HTTP statuses with which a healthy system refuses an operation whose condition does not hold."""
-
-PATIENCE_NS = 1_900_000_000
-"""A shorter timeout than the usual 2 s does not show that an operation is broken."""
 
 _CONFLICT_CODES = (20, 21, 22)
 """The same as `CONFLICTS` in Maelstrom's protocol: the key is absent, exists, or has another value."""
@@ -138,10 +135,10 @@ def subject_in(history: History, row: int) -> tuple[str, list[str]]:
     f, key, effect = answers.fs[answers.f[row]], answers.key[row], answers.effect[row]
     if f != TXN and effect is usual_effect(f):
         return f, [answers.keys[key]] if key >= 0 else []
-    return subject_of(_invocation(history, row), effect)
+    return subject_of(invocation_in(history, row), effect)
 
 
-def _invocation(history: History, row: int) -> Operation:
+def invocation_in(history: History, row: int) -> Operation:
     return history[bisect_left(history.column("index"), client_answers(history).index[row])]
 
 
@@ -180,7 +177,7 @@ def of_rows(history: History, rows: Iterable[int]) -> Iterator[Attempt]:
             completed = history[history.completion(bisect_left(indices, answers.index[row])) or 0]
             if is_unserved(error := completed.error):
                 continue
-            reply = _unserved_reply(kind, completed.type, error)
+            reply = _unserved_reply(kind, completed.type, error, completed.time - answers.invoked_ns[row])
         elif outcome == Type.FAIL:
             reply = _reply_with_current_value(kind)
         node = answers.nodes[answers.node[row]]
@@ -196,7 +193,7 @@ def of_exchange(invoked: Operation, completed: Operation, effect: DataEffect) ->
     if completed.type is Type.FAIL and is_refused_cas(completed.error):
         reply = _reply_with_current_value(kind)
     elif not is_ok:
-        reply = _unserved_reply(kind, completed.type, completed.error)
+        reply = _unserved_reply(kind, completed.type, completed.error, completed.time - invoked.time)
     times_ns, is_definite = (invoked.time, completed.time), completed.type is not Type.INFO
     return Attempt(kind, str(invoked.node), keys, reply, *times_ns, is_ok, is_definite, completed.error)
 
@@ -207,7 +204,7 @@ def of_probe(marker: Operation) -> Attempt:
     kind, reply, error = str(value["kind"]), Reply.SERVED, value.get("error")
     is_ok, is_definite = value["type"] == Type.OK.label, value["type"] != Type.INFO.label
     if not value["served"]:
-        reply = _unserved_reply(kind, Type.FAIL if is_definite else Type.INFO, error)
+        reply = _unserved_reply(kind, Type.FAIL if is_definite else Type.INFO, error, marker.time - value["at_ns"])
     elif value["type"] == Type.FAIL.label:
         reply = _reply_with_current_value(kind)
     return Attempt(kind, str(marker.node), value["keys"], reply, value["at_ns"], marker.time, is_ok, is_definite, error)
@@ -218,8 +215,8 @@ def _reply_with_current_value(kind: str) -> Reply:
     return Reply.DECLINED if is_unconditional(kind) else Reply.SERVED
 
 
-def _unserved_reply(kind: str, outcome: Type, error: Any) -> Reply:
-    if is_silence(outcome, error):
+def _unserved_reply(kind: str, outcome: Type, error: Any, took_ns: int) -> Reply:
+    if is_silence(outcome, error, took_ns):
         return Reply.TIMED_OUT if outcome is Type.INFO else Reply.FAILED
     fields = error if isinstance(error, Mapping) else {}
     return Reply.DECLINED if _may_be_about_data(kind, outcome, fields) else Reply.FAILED

@@ -15,9 +15,10 @@ from typing import NamedTuple
 
 from splitbrain.harness.contracts.workload import Workload, probed
 from splitbrain.harness.history.answers import client_answers
-from splitbrain.harness.history.events import PROBES_MIN
+from splitbrain.harness.history.events import PROBES_MIN, RecoveryCheck, is_silence
 from splitbrain.harness.history.faults import load_end_ns
 from splitbrain.harness.history.history import History
+from splitbrain.harness.history.operation import Type
 from splitbrain.harness.verdicts import attempts
 from splitbrain.harness.verdicts.attempts import Attempt, Reply, function_of
 from splitbrain.harness.verdicts.coverage import true_refusals
@@ -26,6 +27,9 @@ from splitbrain.harness.verdicts.rule import TRIED
 
 SAMPLE_MAX = 2000
 """The most requests that a run compares at a time. More would only cost time."""
+
+CLEAR_COUNT = 30
+"""So many bad requests give a share that can be compared. Ten rule out chance if the other side has none."""
 
 _DEVIATIONS = 3
 """Chance gives a difference of this many standard deviations about once in a thousand comparisons."""
@@ -47,10 +51,28 @@ class Request(NamedTuple):
     has_failed: bool
 
 
-class RecordedLoad:
-    """The requests in a history, and what its workload knows about their conditions."""
+class Sample(NamedTuple):
+    """The figures of some requests, which a search adds up over its runs (`harness.batch.longer_runs`)."""
 
-    def __init__(self, history: History, workload: Workload) -> None:
+    requests: int = 0
+    failed: int = 0
+    slow: int = 0
+
+    def plus(self, other: Sample) -> Sample:
+        return Sample(*map(sum, zip(self, other, strict=True)))
+
+    def seems_worse_than(self, usual: Sample) -> bool:
+        failed, usual_failed = ({"": (sample.failed, sample.requests)} for sample in (self, usual))
+        slow, usual_slow = ({"": (sample.slow, sample.requests)} for sample in (self, usual))
+        is_new = _is_new(failed, usual_failed, is_slow=False) or _is_new(slow, usual_slow, is_slow=True)
+        return is_new or is_worse(failed, usual_failed, is_slow=False) or is_worse(slow, usual_slow, is_slow=True)
+
+
+class RecordedLoad:
+    """The requests in a history, and what its workload knows about their conditions. `check` is the plan's."""
+
+    def __init__(self, history: History, workload: Workload, check: RecoveryCheck = "usual") -> None:
+        self._check = check
         self._history = history
         self._workload = workload
         self._answers = client_answers(history)
@@ -105,11 +127,36 @@ class RecordedLoad:
             before = self._kinds_before.get(kind, [])
             if any(request.attempt.is_ok for request in now):  # a timeout may be short on purpose
                 now = [request for request in now if not request.attempt.has_given_up_early]
-            for slow_ns in (0, *self._slow_ns(kind)):
+            for slow_ns in sorted({0, self._slow_ns.get(kind, 0)}):
                 counts, usual = counts_of(now, slow_ns), counts_of(before, slow_ns)
-                is_suspect = not slow_ns and (_is_new(counts, usual) or self._has_stopped(kind, now))
-                if is_suspect or is_worse(counts, usual, slow_ns):
+                has_stopped = not slow_ns and self._has_stopped(kind, now)
+                if has_stopped or self._seems_worse(counts, usual, is_slow=bool(slow_ns)):
                     yield _shortfall(kind, now, counts, usual, slow_ns)
+
+    def _seems_worse(self, now: Counts, usual: Counts, *, is_slow: bool) -> bool:
+        """A short time before the faults may lack the errors that are usual, or have too many of them."""
+        if is_worse(now, usual, is_slow=is_slow):
+            return True
+        if self._check == "long":
+            usual = {node: (0, total) if bad < total else (bad, total) for node, (bad, total) in usual.items()}
+        return self._check != "brief" and _is_new(now, usual, is_slow=is_slow)
+
+    def is_bad(self, request: Request) -> bool:
+        return request.has_failed or _is_bad(request, self._slow_ns.get(request.attempt.kind, 0))
+
+    def sample_of(self, requests: Sequence[Request]) -> Sample:
+        """Leaves out the nodes that serve no request of a kind. They are standbys, or the probes have found them."""
+        requests = [request for request in self.compared(requests) if not request.attempt.has_given_up_early]
+        servers = {(attempt.kind, attempt.node) for attempt, has_failed in requests if not has_failed}
+        requests = [request for request in requests if (request.attempt.kind, request.attempt.node) in servers]
+        failed = sum(request.has_failed for request in requests)
+        return Sample(len(requests), failed, sum(map(self.is_bad, requests)) - failed)
+
+    def is_turned_away(self, shortfall: Shortfall) -> bool:
+        """Returns whether more nodes than before refuse every request of a kind, without letting it wait."""
+        usual = counts_of(self._kinds_before.get(shortfall.kind, ()))
+        is_refused = not (shortfall.slow_ns or is_silence(Type.INFO, shortfall.error, 0))
+        return is_refused and len(refusing_nodes(shortfall.counts)) > len(refusing_nodes(usual))
 
     def _has_stopped(self, kind: str, now: Sequence[Request]) -> bool:
         """Returns whether a kind that once worked is not served at all, however bad the time before the faults was."""
@@ -130,12 +177,15 @@ class RecordedLoad:
     def _kinds_before(self) -> Mapping[str, list[Request]]:
         return _by_kind(self.before)
 
-    def _slow_ns(self, kind: str) -> Iterator[int]:
-        """Yields the time from which a request is slow, unless that is unknown, or the request may wait for data."""
-        served = (request.attempt for request in self._kinds_before.get(kind, ()) if request.attempt.is_ok)
-        latencies_ns = sorted(attempt.took_ns for attempt in served)
-        if latencies_ns and function_of(kind) not in self._workload.blocking:
-            yield max(_TIMES_SLOWER * latencies_ns[len(latencies_ns) * 9 // 10], _SLOW_NS_MIN)
+    @cached_property
+    def _slow_ns(self) -> dict[str, int]:
+        """The time from which a request of each kind is slow, unless that is unknown, or it may wait for data."""
+        found = {}
+        for kind, requests in self._kinds_before.items():
+            latencies_ns = sorted(attempt.took_ns for attempt, _ in requests if attempt.is_ok)
+            if latencies_ns and function_of(kind) not in self._workload.blocking:
+                found[kind] = max(_TIMES_SLOWER * latencies_ns[len(latencies_ns) * 9 // 10], _SLOW_NS_MIN)
+        return found
 
     @cached_property
     def _true_refusals(self) -> Collection[int]:
@@ -187,6 +237,11 @@ def refusing_nodes(counts: Counts) -> set[str]:
     return {node for node, (bad, total) in counts.items() if bad == total}
 
 
+def bad_requests(counts: Counts) -> int:
+    """Leaves out the nodes that refuse everything, unless no other has a bad request. They may be standbys."""
+    return sum(bad for bad, total in counts.values() if bad < total) or sum(bad for bad, _ in counts.values())
+
+
 def _totals(now: Counts, usual: Counts) -> tuple[int, int, int, int]:
     """Returns the bad requests and all requests of each side.
 
@@ -202,12 +257,12 @@ def _totals(now: Counts, usual: Counts) -> tuple[int, int, int, int]:
     return bad, total, usual_bad, usual_total
 
 
-def is_worse(now: Counts, usual: Counts, slow_ns: int) -> bool:
+def is_worse(now: Counts, usual: Counts, *, is_slow: bool) -> bool:
     """Returns whether bad requests have doubled or good ones have halved, and chance does not explain that."""
     if not exceeds_chance(now, usual):
         return False
     bad, total, usual_bad, usual_total = _totals(now, usual)
-    usual_share = max(usual_bad / usual_total, _SLOW_SHARE if slow_ns else 0)
+    usual_share = max(usual_bad / usual_total, _SLOW_SHARE if is_slow else 0)
     return bad / total > min(2 * usual_share, (1 + usual_share) / 2)
 
 
@@ -221,10 +276,10 @@ def exceeds_chance(now: Counts, usual: Counts) -> bool:
     return bad / total - usual_bad / usual_total > _DEVIATIONS * deviation
 
 
-def _is_new(now: Counts, usual: Counts) -> bool:
-    """Returns whether requests fail, although none did. One is reason enough to go on, because it may be rare."""
-    bad, _, usual_bad, _ = _totals(now, usual)
-    return bad > 0 and usual_bad == 0
+def _is_new(now: Counts, usual: Counts, *, is_slow: bool) -> bool:
+    """Returns whether requests are bad, although none was. One failure is reason enough to go on: it may be rare."""
+    bad, total, usual_bad, _ = _totals(now, usual)
+    return not usual_bad and bad > (1 + 2 * _SLOW_SHARE * total if is_slow else 0)
 
 
 def figure_of(counts: Counts, slow_ns: int) -> str:

@@ -4,11 +4,11 @@ import re
 import sys
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from itertools import compress
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from splitbrain.harness.contracts.aimed_faults import IN_FIRST_START, is_at_request
 from splitbrain.harness.contracts.checker import Checker
@@ -340,8 +340,28 @@ _ERRORS_QUOTED = 3
 _NUMBER = re.compile(r"\d+")
 
 
-def errors_outside_faults(history: History) -> tuple[str, bool]:
-    """Returns the commonest such errors with their counts, or "", and whether they hit most of such requests."""
+class ServerErrors(NamedTuple):
+    """The number of `errors` among so many `requests`. `commonest` has an example of each, with its count."""
+
+    errors: int = 0
+    requests: int = 0
+    commonest: Sequence[tuple[str, int]] = ()
+
+    @classmethod
+    def of(cls, quoted: Iterable[tuple[str, int]], errors: int, requests: int) -> ServerErrors:
+        """Adds up the counts of the errors that differ only in their numbers."""
+        counts, examples = Counter[str](), dict[str, str]()
+        for quote, count in quoted:
+            counts[examples.setdefault(error_wording(quote), quote)] += count
+        return cls(errors, requests, tuple(counts.most_common(_ERRORS_QUOTED)))
+
+    def __str__(self) -> str:
+        quotes = "; ".join(f"{count:,} like {quote}" for quote, count in self.commonest)
+        counts = f"{self.errors:,} of {self.requests:,} requests"
+        return quotes and f"outside the faults, the servers answered {counts} with an error ({quotes})"
+
+
+def errors_outside_faults(history: History) -> ServerErrors:
     answers, requests = client_answers(history), 0
     codes, indices = memoryview(history.core.codes("error")[0]), history.column("index")
     alike: defaultdict[tuple[int, int, int], list[int]] = defaultdict(list)  # each error is interpreted only once
@@ -350,16 +370,9 @@ def errors_outside_faults(history: History) -> tuple[str, bool]:
         for row in (row for row in rows if not answers.served[row] and 0 <= answers.completed_ns[row] < end_ns):
             completion = history.completion(bisect_left(indices, answers.index[row])) or 0
             alike[answers.f[row], answers.outcome[row], codes[completion]].append(row)
-    counts, examples = Counter[str](), dict[str, str]()
-    for failed in alike.values():
-        for error in (attempt.error for attempt in attempts.of_rows(history, failed[:1]) if attempt.is_server_error):
-            counts[error_wording(error)] += len(failed)
-            examples.setdefault(error_wording(error), quoted_error(error))
-    if not (errors := counts.total()):
-        return "", False
-    quotes = "; ".join(f"{count:,} like {examples[wording]}" for wording, count in counts.most_common(_ERRORS_QUOTED))
-    text = f"outside the faults, the servers answered {errors:,} of {requests:,} requests with an error ({quotes})"
-    return text, 2 * errors > requests
+    examples = ((attempt, len(rows)) for rows in alike.values() for attempt in attempts.of_rows(history, rows[:1]))
+    quoted = [(quoted_error(attempt.error), count) for attempt, count in examples if attempt.is_server_error]
+    return ServerErrors.of(quoted, sum(count for _, count in quoted), requests)
 
 
 def error_wording(error: Any) -> str:

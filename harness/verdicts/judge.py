@@ -299,7 +299,7 @@ def run_evidence(
     faults, marks = fault_spans(history), phase_marks(history)
     lapsed = rule.lapsed_kinds(latest, faults)
     stops = recovery.service_stops(history, faults, marks)
-    refusals, is_mostly_refused = errors_outside_faults(history)
+    server_errors = errors_outside_faults(history)
     unserved = [*tested.vain, *({*lapsed, *stops} & operations.keys()), *([] if tested.ok_ops else [None])]
     starts_ns = {fault.id: fault.start_ns for fault in faults}
     since_ns: dict[str | None, int] = {kind: starts_ns[id] for kind, id in lapsed.items() if kind not in tested.vain}
@@ -318,11 +318,10 @@ def run_evidence(
         unserved_reads=recovery.unserved_reads(history, marks),
         uncommitted_updates=recovery.uncommitted_updates(history),
         unlike_node=recovery.extra_read_objection(whole or history),
-        refusals=refusals,
-        is_mostly_refused=is_mostly_refused,
+        refusals=str(server_errors),
+        is_mostly_refused=2 * server_errors.errors > server_errors.requests,
         denials=describe_denials(history),
         few_successes=describe_few_successes(history, planned),
-        assumed_answer=recovery.assumed_answer(whole or history),
         not_compared=recovery.recorded_recovery(whole or history).assumptions,
         missing_failovers=list(missing_failovers(whole or history, planned.awaiting_failovers)),
         is_outage=bool(has_lapsed or losses or stops) and not is_cut_short,

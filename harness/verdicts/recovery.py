@@ -94,11 +94,15 @@ def lasting_shortfalls(history: History) -> list[str]:
 
 
 class Comparison(NamedTuple):
-    """The run has probed so many `keys` `of` the workload. `assumptions` say what it could not compare."""
+    """The run has probed so many `keys` `of` the workload. `assumptions` say what it could not compare.
+
+    `sample` has the fields of a `comparison.Sample`: the load after the probes, which a search pools.
+    """
 
     keys: int = 0
     of: int = 0
     assumptions: Sequence[str] = ()
+    sample: Sequence[int] = ()
 
     @property
     def key_limit(self) -> str:
@@ -280,8 +284,8 @@ def extra_read_objection(history: History) -> str:
 
 
 def _is_unanswered(marker: Operation) -> bool:
-    error = marker.value.get("error")
-    return is_silence(Type.INFO, error) or is_silence(Type.FAIL, error)
+    error, took_ns = marker.value.get("error"), marker.time - marker.value.get("at_ns", marker.time)
+    return "value" not in marker.value and any(is_silence(type, error, took_ns) for type in (Type.INFO, Type.FAIL))
 
 
 def _final_values(history: History) -> _Values:
@@ -340,31 +344,3 @@ def collapses_until(end_ns: int, answers: Answers, faults: Sequence[FaultSpan]) 
         calm_ns = sum(min(period.end_ns, last_ns) - period.start_ns for period in heals)
         if len(heals) >= _HEALS_MIN and calm_ns >= _CALM_NS_MIN:
             yield Collapse(rows, start_ns, last_ns, heals[0].start_ns, len(heals), is_last=rows.stop == load.stop)
-
-
-# Names a node that counts as answering after the faults only because its errors are not known to be timeouts.
-#
-# An error is an answer, because the node may have a new role. A client may word its own timeout in any way, though.
-
-
-def assumed_answer(history: History) -> str:
-    """Quotes such an error of a node that gave no certain answer to a probe or an extra read. Otherwise ""."""
-    answered = set()
-    unclear = {}
-    for marker in (*markers(history, PROBE), *markers(history, EXTRA_READ)):
-        request = marker.node, marker.value.get("f")
-        error = marker.value.get("error")
-        if is_silence(Type.INFO, error) or is_silence(Type.FAIL, error):
-            continue
-        if error is None or _has_code(error) or marker.value.get("type") == Type.FAIL.label:
-            answered.add(request)
-        else:
-            unclear[request] = error
-    for (node, f), error in unclear.items():
-        if (node, f) not in answered and node not in removed_nodes(history):
-            return f"the last error of {f} on {node} was assumed to be an answer, not a timeout: {quoted_error(error)}"
-    return ""
-
-
-def _has_code(error: Any) -> bool:
-    return isinstance(error, Mapping) and ("status" in error or "code" in error)

@@ -138,7 +138,6 @@ class Coverage:
     refusals: str = ""
     is_mostly_refused: bool = False
     few_successes: str = ""
-    assumed_answer: str = ""
     not_compared: Sequence[str] = ()
     missing_failovers: Sequence[Gap] = ()
     denials: str = ""
@@ -205,7 +204,7 @@ def decide(checked: Verdict, why: str, tested: Coverage, *, needs_service: bool)
 
 def assumptions(tested: Coverage) -> list[str]:
     """Returns the guesses without which a run would lack evidence."""
-    assumed = list(filter(None, [tested.assumed_answer, *tested.not_compared]))
+    assumed = list(tested.not_compared)
     for name, family in tested.families.items():
         if INFERRED in family.leaders:
             assumed.append(f"the {name} faults assumed that the node which sends the most messages is the leader")

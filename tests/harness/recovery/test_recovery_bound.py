@@ -28,6 +28,7 @@ from splitbrain.targets.toy import Toy
 from splitbrain.workloads.set import Set
 
 KILL = {"nemeses": [{"name": "kill", "targets": ["n2"]}], "fault_times": {"kill-1": {"at": 1, "lasts": 0.3}}}
+MANY_KEYS = {"name": "set", "rate": 40, "keys": 8}
 SHARED: list[int] = []
 
 
@@ -140,7 +141,7 @@ def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blocking: tuple[str, ...], expected: Verdict
 ) -> None:
     monkeypatch.setattr(Set, "blocking", blocking, raising=False)
-    outcome = run(tmp_path, "hangs on 3", 3600, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
+    outcome = run(tmp_path, "hangs on 3", 3600, workload=MANY_KEYS, time=4, recovery=15, patience=15)
     checked = claim(outcome, "works-again")
     assert checked.verdict is expected
     assert all(one.message.startswith("add of key 3: 2 nodes before, 1 now") for one in checked.anomalies[-1:])
@@ -148,9 +149,7 @@ def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
 
 @pytest.mark.system
 def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
-    outcome = run(
-        tmp_path, "hangs on 3", 45, workload={"name": "set", "rate": 200, "keys": 8}, time=4, expect=["works-again"]
-    )
+    outcome = run(tmp_path, "hangs on 3", 45, workload=MANY_KEYS, time=4, expect=["works-again"])
     assert claim(outcome, "works-again").verdict is Verdict.PASS
     assert outcome.history
     assert [(one.subject, one.has_ended) for one in shortfalls(outcome.history).values()] == [("add of key 3", True)]

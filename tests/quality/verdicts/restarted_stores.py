@@ -60,6 +60,22 @@ class RareError(Base):
             raise RpcError(11, "the connection is closed")
 
 
+class VeryRareError(Base):
+    """Broken: after a restart, one request in 200 fails. Most runs end before they meet one."""
+
+    async def admit(self, body: Any) -> None:
+        if self.has_restarted and self.random.random() < 1 / 200:
+            raise RpcError(11, "checksum mismatch")
+
+
+class SlowTail(Base):
+    """Broken: after a restart, one request in twelve waits for a cache that is gone."""
+
+    async def admit(self, body: Any) -> None:
+        if self.has_restarted and self.random.random() < 1 / 12:
+            await asyncio.sleep(0.5)
+
+
 class Slowdown(Base):
     """Broken: after a restart, every request waits 1.5 s for a cache that is never connected again."""
 
@@ -104,6 +120,42 @@ class Compacting(Base):
     async def admit(self, body: Any) -> None:
         if (self.now() - self.started_at) % 25 > 13:
             raise RpcError(11, "compacting")
+
+
+class Flaky(Base):
+    """Correct: one request in 50 fails, with or without faults."""
+
+    async def admit(self, body: Any) -> None:
+        if self.random.random() < 0.02:
+            raise RpcError(11, "fatal: the disk is corrupt")
+
+
+class WarmUp(Base):
+    """Correct: after a restart, ever fewer requests fail or are slow, and after 20 s none does."""
+
+    async def start(self) -> None:
+        await super().start()
+        self.warm_at = self.now() + 20 * self.has_restarted
+
+    async def admit(self, body: Any) -> None:
+        if self.random.random() < (self.warm_at - self.now()) / 40:
+            await asyncio.sleep(0.3)
+            if self.random.random() < 0.5:
+                raise RpcError(11, "the cache is cold")
+
+
+class StalledWrites(Base):
+    """Broken: after a restart, most writes fail until a compaction, which waits for two seconds without a request."""
+
+    async def start(self) -> None:
+        await super().start()
+        self.is_stalled, self.asked_at = self.has_restarted, self.now()
+
+    async def admit(self, body: Any) -> None:
+        self.is_stalled &= self.now() < self.asked_at + 2
+        self.asked_at = self.now()
+        if self.is_stalled and body["type"] == "write" and self.random.random() < 0.8:
+            raise RpcError(11, "try again")
 
 
 class Flakier(Base):

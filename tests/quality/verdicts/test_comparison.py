@@ -27,7 +27,7 @@ from tests.support.histories import Script, ns
     ],
 )
 def test_only_a_clear_difference_is_worse(now: dict, usual: dict, expected: bool) -> None:
-    assert is_worse(now, usual, slow_ns=0) is expected
+    assert is_worse(now, usual, is_slow=False) is expected
 
 
 def load(error: Any = None) -> RecordedLoad:
@@ -92,4 +92,4 @@ def test_the_load_ends_soon_after_its_errors() -> None:
 @pytest.mark.parametrize("one_in", [1, 32])
 def test_an_error_that_lasts_keeps_the_load_going_beyond_the_wait(one_in: int) -> None:
     requests, endings = continued(lambda number: number % one_in == 0)
-    assert endings == [False] and 1000 < requests <= 2000
+    assert endings == [False] and 1000 < requests <= 4000

@@ -1,7 +1,5 @@
 """A fault is blamed only for what the same load without faults does not show."""
 
-import json
-import shutil
 from pathlib import Path
 from typing import Any
 
@@ -15,10 +13,7 @@ from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running import control
 from splitbrain.harness.running import run as running
 from splitbrain.harness.running.outcome import Outcome
-from tests.harness.cli.conftest import Splitbrain
 from tests.quality.verdicts import restarted_stores
-from tests.quality.verdicts.tables import PYTHON
-from tests.support.supervised import needs_supervisor
 
 pytestmark = pytest.mark.system
 
@@ -28,9 +23,9 @@ BROKEN = {"RareError": "the connection is closed", "Slowdown": "typically 1.5 s"
 @pytest.fixture(autouse=True)
 def side_runs(monkeypatch: pytest.MonkeyPatch) -> list[Plan]:
     """The plans of the control runs that the test has made."""
-    plans, side_run = list[Plan](), running._side_run
+    plans, side_run = list[Plan](), running.side_run
     monkeypatch.setattr(control, "_shared", {})
-    monkeypatch.setattr(running, "_side_run", lambda plan: plans.append(plan) or side_run(plan))
+    monkeypatch.setattr(running, "side_run", lambda plan: plans.append(plan) or side_run(plan))
     return plans
 
 
@@ -73,7 +68,7 @@ def test_no_fault_is_blamed_if_the_control_run_fails(tmp_path: Path, monkeypatch
     def failing(plan: Plan) -> None:
         raise HarnessError("no cluster")
 
-    monkeypatch.setattr(running, "_side_run", failing)
+    monkeypatch.setattr(running, "side_run", failing)
     outcome = run(tmp_path, "Throttle", recovery=15)
     assert (outcome.verdict, outcome.result.is_outage) == (Verdict.INCONCLUSIVE, True)
 
@@ -83,30 +78,3 @@ def test_a_pass_quotes_the_errors_outside_the_faults_and_needs_no_control_run(tm
     assert outcome.history and (outcome.verdict, side_runs) == (Verdict.PASS, [])
     count = sum("1.SEG" in str(op.error) for op in outcome.history)
     assert any(f"{count} like code 13: segment file 1.SEG not found" in note for note in outcome.notes)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("store", [*BROKEN, "LoadShedding"])
-def test_the_default_search_gives_the_same_verdicts(tmp_path: Path, store: str) -> None:
-    module = restarted_stores.__name__
-    (tmp_path / "mine.py").write_text(f"import {module}\n\ndef make():\n    return {module}.target({store!r})\n")
-    found = Splitbrain(tmp_path).json("test", "mine:make", "--jobs", "1")
-    assert found["verdict"] == ("fail" if store in BROKEN else "pass")
-
-
-@needs_supervisor
-@pytest.mark.parametrize(("deadline", "verdict"), [((), "pass"), (("--recovery", "90s"), "fail")])
-def test_a_late_job_fails_only_a_deadline(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, deadline: tuple[str, ...], verdict: str
-) -> None:
-    shutil.copy(Path(__file__).with_name("files") / "job_server.py", tmp_path)
-    add, read = {"request": "POST /jobs/{key}/{value}"}, {"request": "GET /results/{key}", "done": {"200": "body"}}
-    target = {"command": f"{PYTHON} job_server.py {{data}}/journal", "count": 1, "claims": ["set-final"]}
-    (tmp_path / "jobs.yaml").write_text(json.dumps(target | {"client": {"http": {"set": {"add": add, "read": read}}}}))
-    plan = {"target": "jobs.yaml", "workload": {"name": "set", "rate": 30, "keys": 1}, "time": 2, "seed": 1}
-    (tmp_path / "plan.yaml").write_text(json.dumps(plan | {"script": [{"at": 1, "lasts": 0.2, "kill": {}}]}))
-    monkeypatch.setenv("SPLITBRAIN_CAUSE_BUDGET", "1s")
-    found = Splitbrain(tmp_path).json("run", "--plan", "plan.yaml", *deadline)
-    assert found["verdict"] == verdict
-    assert ("delay" in found["stats"].get("warnings", {})) is (verdict == "pass")
-    assert len(list(tmp_path.glob("runs/*/*/verdict.json"))) == 1

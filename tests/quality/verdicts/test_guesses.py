@@ -11,11 +11,10 @@ from splitbrain.checkers.exit_codes import ExitCodes
 from splitbrain.checkers.log_files import LogFiles
 from splitbrain.checkers.total_queue import TotalQueue
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.batch import judged_run
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.system import Finished
-from splitbrain.harness.history.events import PROBE
-from splitbrain.harness.history.operation import NEMESIS, Operation, Type
+from splitbrain.harness.history.events import is_silence
+from splitbrain.harness.history.operation import Type
 from splitbrain.harness.test_output.logs import excerpt
 from tests.checkers.lines import judged
 from tests.checkers.test_no_crash import check
@@ -42,28 +41,16 @@ def test_an_error_that_resembles_contention_excuses_nothing(error: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("outcome", "error", "recovers", "is_assumed"),
+    ("error", "took_s", "expected"),
     [
-        ("info", "deadline exceeded", False, True),
-        ("info", "deadline exceeded", True, False),
-        ("info", {"type": "timeout"}, False, False),
-        ("info", {"status": 503}, False, False),
-        ("fail", "not the leader", False, False),
+        ({"type": "timeout"}, 0.1, True),
+        ({"type": "exception", "class": "DeadlineExceeded"}, 2, True),
+        ({"type": "exception", "class": "LockTimeout"}, 0.01, False),
+        ({"status": 503, "text": "timeout"}, 2, False),
     ],
 )
-def test_a_pass_quotes_an_answer_that_may_be_a_timeout(
-    outcome: str, error: Any, recovers: bool, is_assumed: bool
-) -> None:
-    script = load(None, one_in=1)
-    probes = [{"served": False, "type": outcome, "error": error}, *([{"served": True}] if recovers else [])]
-    for at_s, probe in enumerate(probes, 7):
-        value = {"f": "txn", "at_ns": ns(at_s), **probe}
-        invoked = Operation(PROBE, value=value, process=NEMESIS, type=Type.INVOKE, time=ns(at_s), node="n2")
-        script.events.append((invoked, invoked._replace(type=Type.INFO)))
-    claim = verdict_on(script, USUAL)
-    assert claim.verdict is Verdict.PASS
-    assert (f"on n2 was assumed to be an answer, not a timeout: {error}" in claim.why) == is_assumed
-    assert ("assumed" in judged_run._caveats(claim)) == is_assumed
+def test_a_timeout_is_known_by_its_length_and_not_by_its_name(error: Any, took_s: float, expected: bool) -> None:
+    assert is_silence(Type.INFO, error, ns(took_s)) is expected
 
 
 def exits(*endings: tuple[int, str]) -> Script:
