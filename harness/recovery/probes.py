@@ -2,7 +2,7 @@
 
 1. Before the load, `Baseline` counts the nodes that serve the workload's probe.
 2. After the last heal, the load goes on if it has ended in a shortfall, because an idle system may recover.
-   If it has ended during a fault, only its reads do.
+   If it has ended during a fault, at first only its reads do.
 3. After all other checks, `Counting` repeats the probe, and then the load goes on until it has no shortfall.
 
 The operations of the last step are markers, so no checker of data sees them. They come last, because a write could
@@ -219,7 +219,8 @@ class Probes:
         invoked = (attempts.invocation_in(history, row) for row in latest if answers.effect[row] is READ)
         if not (reads := [Operation(op.f, op.key, op.value) for op in invoked if op.f in unconditional]):
             return None
-        return stagger(1 / rate, cycle(reads)) if rate else cycle(reads)
+        reading_s = max(self._allowed_s - self._experiment.plan.settle, 0) / 2  # writes must meet the deadline too
+        return concat(time_limit(reading_s, stagger(1 / rate, cycle(reads)) if rate else cycle(reads)), self._resumed())
 
     def _recorded(self, history: History) -> RecordedLoad:
         return RecordedLoad(history, self._experiment.workload, self._experiment.plan.recovery_check)

@@ -133,6 +133,6 @@ def test_a_late_job_passes_in_python(late_jobs: dict[str, Any]) -> None:
 @pytest.mark.system
 @needs_supervisor
 def test_a_late_job_passes_a_gate(tmp_path: Path, late_jobs: dict[str, Any]) -> None:
-    claim = {"name": "kept", "expect": "set-final", "runs": 1, **late_jobs}
+    claim = {"id": "kept", "expect": "set-final", "seeds": 1, **late_jobs}
     (tmp_path / "claims.yaml").write_text(json.dumps({"claims": [claim]}))
     assert Splitbrain(tmp_path).json("gate", "claims.yaml", "--jobs", "1")["verdict"] == "pass"
