@@ -76,7 +76,8 @@ def rounds_s(outcome: Outcome) -> list[float]:
 def test_a_settled_system_gets_the_requests_that_it_gets_without_the_wait(
     tmp_path: Path, workload: str, expect: list[str]
 ) -> None:
-    fields = {"workload": {"name": workload, "rate": 30}, "expect": expect}
+    script = [{"at": 0.5, "lasts": 0.5, "partition": {"targets": ["n1"]}}]  # the load then ends in calm
+    fields = {"workload": {"name": workload, "rate": 30}, "expect": expect, "script": script, "time": 6}
     patient, hurried = (generated(tmp_path, {}, **fields, **more) for more in ({}, {"recovery": 0}))
     assert client_events(patient) == client_events(hurried)
     assert rounds_s(patient) == [5]

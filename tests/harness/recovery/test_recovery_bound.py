@@ -75,9 +75,11 @@ def ailing(ails: str, for_s: float, covered: str) -> Toy:
 
 def run(folder: Path, ails: str, for_s: float, covered: str = "kill", **fields: Any) -> Outcome:
     target = {"name": f"{__name__}:ailing", "ails": ails, "for_s": for_s, "covered": covered}
-    experiment = resolve(plan(target=target, **fields))
+    is_covered = covered == "kill"  # or else a plan needs an expectation of its own
+    experiment = resolve(plan(target=target, **fields, **({} if is_covered else {"expect": ["set-final"]})))
     if "expect" not in fields:
-        experiment = replace(experiment, claims=experiment.target.claims)
+        own = plan(target=target, **fields)
+        experiment = replace(experiment, plan=own, claims=experiment.target.claims)
     return record_and_judge(experiment, RunFolder.create(folder, "ailing", 1))
 
 
@@ -152,7 +154,7 @@ def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
     outcome = run(tmp_path, "hangs on 3", 45, workload=MANY_KEYS, time=4, expect=["works-again"])
     assert claim(outcome, "works-again").verdict is Verdict.PASS
     assert outcome.history
-    assert [(one.subject, one.has_ended) for one in shortfalls(outcome.history).values()] == [("add of key 3", True)]
+    assert [(one.subject, one.has_ended) for one in shortfalls(outcome.history).values()] == [("add under load", True)]
 
 
 @pytest.mark.system

@@ -81,7 +81,7 @@ def test_a_lasting_partial_failure_is_an_outage(
     assert_outage(run(tmp_path, ailment, workload, seed=seed, script=script, time=time, patience=patience_s), *words)
 
 
-@pytest.mark.parametrize("time", [3.8, 9])
+@pytest.mark.parametrize("time", [3.4, 3.8, 9])
 def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Path, time: float) -> None:
     outcome = run(tmp_path, "recovery-when-idle", time=time)
     assert_outage(outcome, "under load", "recovering")
@@ -261,7 +261,7 @@ def test_a_kind_that_no_node_serves_is_named(tmp_path: Path) -> None:
 
 
 def test_a_kind_that_only_a_probe_has_tried_works_from_the_reply_of_that_probe(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "recovery-when-idle", settle=5, expect=["linearizable", {"works-again": {"within": 60}}])
+    outcome = run(tmp_path, "nothing", settle=5, expect=["linearizable", {"works-again": {"within": 60}}])
     assert outcome.history
     reply = next(op for op in markers(outcome.history, PROBE) if op.value["f"] == "write" and op.value["served"])
     after_s = (reply.time - recovery.last_heal_ns(outcome.history)) / 1e9
