@@ -22,8 +22,8 @@ LONG_SAMPLE = 1000
 _GAPS = 5
 """A sample is this many times as long as the longest gap between bad requests, which may be rare or come in spells."""
 
-_CLEAR_NS = 10_000_000_000
-"""The last sample may end with many bad requests, once it is too long to fit into an election or a snapshot."""
+_CLEAR_NS = 30_000_000_000
+"""The last sample may end with many bad requests, once it is too long to fit into one spell of errors."""
 
 LAST_WAITS = 3
 """With few, it may take this multiple of the time to recover. At a low rate, a rare error needs that long to show."""
