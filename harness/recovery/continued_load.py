@@ -1,5 +1,6 @@
 """Continues the load until it is served as well as before the faults (`harness.verdicts.comparison`)."""
 
+from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -176,6 +177,8 @@ class Load:
 
     generator: Generator = NOTHING
     open: dict[int | None, Operation] = field(default_factory=dict)
+    latest: deque[Operation] = field(default_factory=lambda: deque(maxlen=SAMPLE_MIN))
+    """The last invocations, as the clients got them. A history has lost the types of their keys."""
 
     def resumed(self, ctx: Context) -> Generator:
         """Returns the workload, after telling it that the operations which were in flight are indeterminate."""
@@ -199,6 +202,7 @@ class Remembering(Generator):
     def update(self, ctx: Context, event: Operation) -> Generator:
         if event.type is Type.INVOKE:
             self.load.open[event.process] = event
+            self.load.latest.append(event)
         else:
             self.load.open.pop(event.process, None)
         self.load.generator = child = self.child.update(ctx, event)

@@ -19,7 +19,7 @@ from splitbrain.harness import generators
 from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.abilities import is_noisy
-from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.contracts.workload import Workload, effects_of
 from splitbrain.harness.faults.timing import Until
 from splitbrain.harness.generators import (
     Context,
@@ -212,11 +212,10 @@ class Probes:
         Only a workload with a probe is known to allow operations that its generator has not drawn.
         """
         answers, rate = client_answers(history), self._experiment.workload.rate
-        latest = range(len(answers))[-SAMPLE_MIN:]
-        if not self.baseline.prober or answers.served.count(0, latest.start) < PROBES_MIN:
+        if not self.baseline.prober or answers.served[-SAMPLE_MIN:].count(0) < PROBES_MIN:
             return None
-        unconditional = attempts.unconditional_functions(history)
-        invoked = (attempts.invocation_in(history, row) for row in latest if answers.effect[row] is READ)
+        unconditional, effect_of = attempts.unconditional_functions(history), effects_of(self._experiment.workload)
+        invoked = (op for op in self._load.latest if effect_of(op) is READ)
         if not (reads := [Operation(op.f, op.key, op.value) for op in invoked if op.f in unconditional]):
             return None
         reading_s = max(self._allowed_s - self._experiment.plan.settle, 0) / 2  # writes must meet the deadline too

@@ -135,10 +135,10 @@ def subject_in(history: History, row: int) -> tuple[str, list[str]]:
     f, key, effect = answers.fs[answers.f[row]], answers.key[row], answers.effect[row]
     if f != TXN and effect is usual_effect(f):
         return f, [answers.keys[key]] if key >= 0 else []
-    return subject_of(invocation_in(history, row), effect)
+    return subject_of(_invocation(history, row), effect)
 
 
-def invocation_in(history: History, row: int) -> Operation:
+def _invocation(history: History, row: int) -> Operation:
     return history[bisect_left(history.column("index"), client_answers(history).index[row])]
 
 
