@@ -165,8 +165,9 @@ class WorksAgain(CountsTrueRefusals):
         """Yields an anomaly for each shortfall that went on after the bound.
 
         One that has ended may have begun only with the probes, so its nodes must have failed ever since the heal.
+        Those of the probes come first, because they name a key.
         """
-        for event, shortfall in shortfalls.items():
+        for event, shortfall in sorted(shortfalls.items(), key=lambda item: item[1].keys is None):
             after_s = (shortfall.at_ns - healed_ns) / 1e9
             own = [one for one in attempts if one.f == shortfall.f and one.node in shortfall.nodes]
             failed = [one for one in own if not one.is_served and one.event < event]
