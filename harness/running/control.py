@@ -114,8 +114,14 @@ def _control(plan: Plan, execute: Execute) -> _Control:
 
 
 def _shows_plainly(control: _Control, shortfall: Shortfall) -> bool:
-    """A limit that the load exceeds shows in a short control run. Few bad requests there would explain nothing."""
-    counts = comparison.counts_of(_requests_about(shortfall, control), shortfall.slow_ns)
+    """A limit that the load exceeds shows in a short control run. Few bad requests there would explain nothing.
+
+    If it serves none, it may have ended before a quota was renewed.
+    """
+    requests = _requests_about(shortfall, control)
+    if all(request.has_failed for request in requests):
+        return False
+    counts = comparison.counts_of(requests, shortfall.slow_ns)
     is_worse = comparison.is_worse(shortfall.counts, counts, is_slow=bool(shortfall.slow_ns))
     return comparison.bad_requests(counts) >= comparison.CLEAR_COUNT and not is_worse
 
