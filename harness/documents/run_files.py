@@ -159,7 +159,7 @@ class ComparedShortfall(TypedDict):
     figure: str
     is_shown: bool
     is_served: bool
-    """Whether the control run served any such request."""
+    """Whether the control run served such requests on as many nodes as the run did before its faults."""
 
 
 class DeathDocument(TypedDict):

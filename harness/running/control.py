@@ -49,7 +49,7 @@ _SHARED_MAX = 4
 
 
 class _Control(NamedTuple):
-    """`requests` are those of the load, which ended at `end_ns`."""
+    """`requests` are those of the load after its start. It ended at `end_ns`."""
 
     requests: Sequence[Request]
     end_ns: int
@@ -106,7 +106,8 @@ def _control(plan: Plan, execute: Execute) -> _Control:
             if run.history is None or is_cut_off(run.history):
                 raise HarnessError(run.problem or "it did not reach its end")
             load, end_ns = RecordedLoad(run.history, run.experiment.workload), load_end_ns(run.history)
-            control = _Control(load.compared(load.between(0, end_ns)), end_ns, refused_calls.control_document(run))
+            requests = load.compared(load.between(end_ns // _START_SHARE, end_ns))
+            control = _Control(requests, end_ns, refused_calls.control_document(run))
         if len(_shared) >= _SHARED_MAX:
             del _shared[next(iter(_shared))]
         _shared[key] = control
@@ -116,10 +117,10 @@ def _control(plan: Plan, execute: Execute) -> _Control:
 def _shows_plainly(control: _Control, shortfall: Shortfall) -> bool:
     """A limit that the load exceeds shows in a short control run. Few bad requests there would explain nothing.
 
-    If it serves none, it may have ended before a quota was renewed.
+    If a node serves none, the run may have ended before a quota was renewed.
     """
     requests = _requests_about(shortfall, control)
-    if all(request.has_failed for request in requests):
+    if not _is_served(shortfall, requests):
         return False
     counts = comparison.counts_of(requests, shortfall.slow_ns)
     is_worse = comparison.is_worse(shortfall.counts, counts, is_slow=bool(shortfall.slow_ns))
@@ -139,16 +140,21 @@ def _answer(event: int, shortfall: Shortfall, control: _Control) -> ComparedShor
         bad_periods = (counts for counts in periods if any(bad for bad, _ in counts.values()))
         showing = [counts for counts in bad_periods if not comparison.exceeds_chance(shortfall.counts, counts)]
     figure = comparison.figure_of(showing[0] if showing else whole, shortfall.slow_ns)
-    is_served = not all(request.has_failed for request in requests)
+    is_served = _is_served(shortfall, requests)
     return {"event": event, "figure": figure, "is_shown": bool(showing), "is_served": is_served}
 
 
+def _is_served(shortfall: Shortfall, requests: Sequence[Request]) -> bool:
+    """A node that stops serving for good is never normal, even if it needs no fault."""
+    return comparison.serving_nodes(comparison.counts_of(requests)) >= shortfall.servers
+
+
 def _requests_about(shortfall: Shortfall, control: _Control) -> list[Request]:
-    keys, began_ns = set(shortfall.keys or ()), control.end_ns // _START_SHARE
+    keys = set(shortfall.keys or ())
     return [
         Request(attempt, attempt.reply is Reply.TIMED_OUT if shortfall.is_timeout else has_failed)
         for attempt, has_failed in control.requests
-        if attempt.kind == shortfall.kind and keys.issubset(attempt.keys) and attempt.invoked_ns >= began_ns
+        if attempt.kind == shortfall.kind and keys.issubset(attempt.keys)
     ]
 
 

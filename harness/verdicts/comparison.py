@@ -237,6 +237,10 @@ def refusing_nodes(counts: Counts) -> set[str]:
     return {node for node, (bad, total) in counts.items() if bad == total}
 
 
+def serving_nodes(counts: Counts) -> int:
+    return len(counts) - len(refusing_nodes(counts))
+
+
 def bad_requests(counts: Counts) -> int:
     """Leaves out the nodes that refuse everything, unless no other has a bad request. They may be standbys."""
     return sum(bad for bad, total in counts.values() if bad < total) or sum(bad for bad, _ in counts.values())
@@ -304,4 +308,5 @@ def _shortfall(kind: str, now: Sequence[Request], counts: Counts, usual: Counts,
         counts,
         lasted_ns=now[-1].attempt.invoked_ns - now[0].attempt.invoked_ns,
         slow_ns=slow_ns,
+        servers=max(serving_nodes(usual), 1),
     )

@@ -64,6 +64,8 @@ class Shortfall(NamedTuple):
     """If not 0, a request was bad if it succeeded only after this time."""
     keys: Sequence[str] | None = None
     """The keys of the probe that fell short. None for a shortfall of the load."""
+    servers: int = 1
+    """The nodes that served the kind under load before the faults, or 1 if that is unknown."""
     is_timeout: bool = False
     has_ended: bool = False
 

@@ -20,6 +20,7 @@ from splitbrain.harness.search.profile import Profile, StoredProfile
 from splitbrain.harness.search.record import FIRST_RUNS, Call, NamedFault, Record
 from splitbrain.harness.search.recorded_run import Exits, Run
 from splitbrain.harness.search.situations import Circumstances
+from splitbrain.harness.verdicts.coverage import ServerErrors
 from tests.harness.campaign.accounts import STEPS, random_system, run_with
 from tests.harness.campaign.runs import FAIL, ran
 from tests.harness.documents.declared import assert_declared
@@ -51,6 +52,7 @@ WITH_EVERY_FIELD = run_with(
     has_missed_load=True,
     exits=(Exits("n1", "TypeError", 2),),
     refused=("io_uring_setup",),
+    server_errors=ServerErrors(3, 100, (("code 11: busy", 3),)),
     is_unconnected=True,
 )
 

@@ -85,12 +85,12 @@ def test_renaming_changes_no_figure_and_produces_no_pass(tmp_path: Path, seed: i
 
 
 @pytest.mark.system
-@pytest.mark.parametrize(("declares", "verdict"), [(True, Verdict.FAIL), (False, Verdict.INCONCLUSIVE)])
-def test_a_node_that_never_accepts_an_unusual_write_again_does_not_pass(
-    tmp_path: Path, declares: bool, verdict: Verdict
-) -> None:
+@pytest.mark.parametrize("declares", [True, False])
+def test_a_node_that_never_accepts_an_unusual_write_again_does_not_pass(tmp_path: Path, declares: bool) -> None:
+    """The node gets stuck without a fault too, so that is an outage for which no fault is blamed."""
     store = {"takeover_s": 0, "stuck": ["n2"], "stuck_s": 1.5}
-    assert run(tmp_path, UNUSUAL, declares=declares, store=store, expect=["works-again"]).verdict is verdict
+    result = run(tmp_path, UNUSUAL, declares=declares, store=store, expect=["works-again"]).result
+    assert (result.verdict, result.is_outage) == (Verdict.INCONCLUSIVE, True), result.why
 
 
 @pytest.mark.parametrize("declares", [True, False])
