@@ -56,6 +56,9 @@ _MAY_HAVE_DIVERGED = "its nodes' final reads differed, so its copies may not agr
 _OVERLOADED = 0.75
 """The share of refusals without faults beyond which a store does not work. Conflicts alone can refuse half."""
 
+_STOPPED = 0.1
+"""The share of served writes below which a side has stopped. Proposers that outbid each other get one in by luck."""
+
 
 @dataclass(frozen=True)
 class Runs:
@@ -371,10 +374,10 @@ class Runs:
 
 
 def has_stopped_majority(run: RunFigures) -> bool:
-    """Returns whether the majority served no write, or none of some keys, in a cut long enough for a failover."""
+    """Returns whether the majority served hardly a write, or none of some keys, in a cut that allowed a failover."""
     writes = [counts for kind, counts in run["sides"]["majority"].items() if is_write(kind)]
-    is_asked = sum(counts["asked"] for counts in writes) >= ASKED_MIN
-    is_stopped = is_asked and not any(counts["served"] for counts in writes)
+    asked, served = sum(counts["asked"] for counts in writes), sum(counts["served"] for counts in writes)
+    is_stopped = asked >= ASKED_MIN and served < _STOPPED * asked
     return not run["gap"] and (is_stopped or bool(run.get("stranded_keys")))
 
 
