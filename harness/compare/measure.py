@@ -234,7 +234,7 @@ def _of_last_writes(result: Result) -> Result:
     The checker also doubts a write that a read has missed if the next write hides its fate, so that was not the last.
     """
     is_only_doubt = result.model == LOST_WRITES and result.verdict is Verdict.INCONCLUSIVE and "missed" in result.stats
-    return replace(result, verdict=Verdict.PASS) if is_only_doubt else result
+    return replace(result, verdict=Verdict.PASS, why="the last writes survived") if is_only_doubt else result
 
 
 def _figure(result: Result, path: Sequence[str]) -> Figure:

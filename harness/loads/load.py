@@ -253,8 +253,9 @@ def _requests(
 ) -> Generator:
     """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
     plan = experiment.plan
-    is_measured = experiment.measures_models and "lost_writes" in experiment.workload.invariants
-    if plan.workload.name in _OVERWRITING and (is_measured or checks_losses(experiment.claims)):
+    if plan.workload.name in _OVERWRITING and (
+        "lost_writes" in experiment.workload.invariants or checks_losses(experiment.claims)
+    ):
         workload = holding(workload)
     if rate := fixed_rate(plan, experiment.workload):
         demand.nodes, streams = experiment.system.serving, experiment.load_streams

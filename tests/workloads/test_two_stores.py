@@ -131,7 +131,7 @@ def test_browsing_and_resolving_stay_up_on_the_ap_store_alone_and_an_owner_loses
     assert judged(history, make(), browsing).verdict is Verdict.PASS
     for kept in ("converges", "monotonic-reads"):
         assert judged(history, make(), kept).verdict is Verdict.PASS
-    if make is Dns:  # without that claim, the load overwrites missed writes, so a pass is impossible
+    if make is Dns:
         assert judged(history, make(), "lost_writes").stats["lost"] == 0
 
 
