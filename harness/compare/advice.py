@@ -145,7 +145,8 @@ def _behaviour(columns: Sequence[TargetFigures]) -> str:
         return _STANCES["outage"]
     harm = ""
     if broken := [column for column in measured if Finding.of(column["consistent"]).is_refuted]:
-        harm = f"broke {len(broken)} of the {len(measured)} rules" if len(measured) > 1 else "broke the rule"
+        everything = "every rule" if len(measured) > 1 else "the rule"
+        harm = f"broke {everything}" if broken == measured else f"broke {len(broken)} of the {len(measured)} rules"
     elif any(STALE_READS in cost for column in measured for cost in costs(column)):
         harm = "returned old data"
     if not any(column["is_partitioned"] for column in measured):
