@@ -211,10 +211,11 @@ class Runs:
         if self.of_plan[0]["is_single_server"]:
             return Finding(Status.UNTESTED, SINGLE_SERVER)
         nouns = self.of_plan[0]["nouns"]
-        for run in self.own:
+        runs = [run for run in self.own if not (run["gap"] and run in self.extra)]  # a request can outlast a brief cut
+        for run in runs:
             if (finding := rules.judge_availability(run["sides"], nouns)).is_refuted:
                 return Finding(Status.REFUTED, _placed(run, finding.why))
-        finding = rules.judge_availability(rules.total_of_sides([run["sides"] for run in self.own]), nouns)
+        finding = rules.judge_availability(rules.total_of_sides([run["sides"] for run in runs]), nouns)
         if why := self._divergence:
             return Finding(Status.REFUTED, f"it served both sides, but {why}" if finding.holds else why)
         doubts = [

@@ -115,8 +115,12 @@ def _extra_runs(entrant: Entrant, runs: Runs) -> Steps[Runs]:
 
 
 def _job(trial: Trial, seed: int) -> Job:
-    """The page writes the reports of the runs that it cites."""
-    plan = judged_on_something(trial.plan).model_copy(update={"seed": seed})
+    """The page writes the reports of the runs that it cites.
+
+    The calm before a cut is too short to show every usual delay, so only a clear shortfall prolongs the load.
+    """
+    check = "brief" if trial.plan.recovery_check == "usual" else trial.plan.recovery_check
+    plan = judged_on_something(trial.plan).model_copy(update={"seed": seed, "recovery_check": check})
     return Job(plan, keeping=Keep.ALL, observe=Meter, has_report=False, reports_progress=True)
 
 

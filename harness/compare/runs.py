@@ -19,7 +19,9 @@ from splitbrain.harness.compare.measure import (
 )
 from splitbrain.harness.compare.rules import SINGLE_SERVER, Rule, needs_loss_workload, rule_of, why_no_model
 from splitbrain.harness.contracts.checker import NO_CLAIM
+from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.comparison import RunFigures
+from splitbrain.harness.documents.run_files import ComparedShortfall
 from splitbrain.harness.history.answers import client_answers
 from splitbrain.harness.history.faults import Status, fault_spans
 from splitbrain.harness.history.history import History
@@ -122,7 +124,7 @@ def json_columns(outcome: Outcome) -> RunFigures:
     impact = (outcome.impact or measuring.measure_run(measure.facts, with_models=False)).figures
     timed = measure.unstalled.of_service
     requests = Requests(timed)
-    outage = evidence.outage(timed, requests)
+    outage = evidence.outage(_without_usual_shortfalls(timed, outcome), requests)
     has_flows, faults = bool(workload.flows), fault_spans(outcome.history)
     measured = {
         **measured,
@@ -156,6 +158,14 @@ def json_columns(outcome: Outcome) -> RunFigures:
         measured |= _untested(measured, doubt)
     measured["unmeasured"] |= dict(_unmeasured(measured))
     return measured
+
+
+def _without_usual_shortfalls(history: History, outcome: Outcome) -> History:
+    """Leaves out the errors and delays after the faults that the same load also has without them."""
+    answers = reading.read_if_present(list[ComparedShortfall], outcome.folder.control) or ()
+    usual = {answer["event"] for answer in answers if answer["is_shown"] and answer["is_served"]}
+    rows = (row for row, event in enumerate(history.column("index")) if event not in usual)
+    return history.select(rows) if usual else history
 
 
 def _facts(outcome: Outcome) -> measuring.Facts:

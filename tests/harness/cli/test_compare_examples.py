@@ -114,6 +114,16 @@ def test_a_deposed_primary_that_is_stale_for_a_moment_is_found(splitbrain: Split
     assert [finding["status"] for finding in example["kept"].values()] == ["refuted"]
 
 
+@pytest.mark.long
+def test_a_delay_that_the_load_also_has_without_faults_is_no_outage(splitbrain: Splitbrain) -> None:
+    """Before the cut, no audit of this seed is sent from the distant city, so those after it seem slow."""
+    (splitbrain.folder / "plan.yaml").write_text("recovery_check: long")
+    words = ("--plan", "plan.yaml", "--workload", "bank", "--nodes", "3", "--seed", "1", "--no-extra-runs")
+    column = splitbrain.json("compare", "raft", *words)["targets"]["raft"]
+    assert (splitbrain.folder / column["run"] / "control.json").is_file()
+    assert column["outage"] == ""
+
+
 def test_a_store_need_not_claim_the_rule_to_be_recommended(splitbrain: Splitbrain) -> None:
     words = ("--workload", "dns", "--expect", "converges", "--nodes", "3", "--seed", "1")
     assert splitbrain.json("compare", "crdt", *words)["examples"][0]["chosen"] == ["crdt"]
