@@ -326,13 +326,13 @@ def _made(factory: _Factory) -> object:
 
 _KINDS = {
     "targets": "A target is a system under test. Select one with `splitbrain run TARGET`, or `target:` in a "
-    "[plan](../plan.md).",
+    "[plan](../plan.md). Each claim is followed by its workloads, unless it has the name of its workload.",
     "workloads": "A workload generates client operations. Select one with `--workload NAME`, or `workload:` in a "
     "[plan](../plan.md).",
     "nemeses": "A nemesis injects one family of faults. Select nemeses with `--nemesis NAME,NAME`, or `nemeses:` in a "
     "[plan](../plan.md).",
     "checkers": "A checker verifies a property of a history. Select one with `--expect NAME`, or `expect:` in a "
-    "[plan](../plan.md) or a [claims file](../gate.md). [Checkers](../checkers.md) describes the algorithms.",
+    "[plan](../plan.md) or a [claims file](../gate.md). [Checkers](../checkers.md) explains how to use them.",
     "protocols": "A protocol supplies the clients for any server that speaks it. Name one under `client` in a "
     "target file or in the settings of a compose file ([Test a database](../databases.md)).",
     "clusters": "A cluster runs the nodes. Select one with `--cluster NAME`, or `cluster:` in a [plan](../plan.md). "
@@ -413,8 +413,8 @@ def _facts(entry: Entry) -> Iterator[str]:
         yield f"{title}: {', '.join(map(_code, words))}."
     facts = entry.facts
     for faults, expected in claims_by_faults(facts.get("claims", ())):
-        head = f"claims under {faults}" if faults else "claims"
-        yield _table((head, "on workloads"), [(_code(expect), workloads) for expect, workloads in expected])
+        claims = (_code(expect) + ("" if on == expect else f" ({on})") for expect, on in expected)
+        yield f"Claims{faults and f' under {faults}'}: {', '.join(claims)}."
     if bugs := facts.get("bugs"):
         rows = [(_code(bug["name"]), as_sentence(bug["story"])) for bug in bugs]
         yield _table(("planted bug", "description"), rows)
