@@ -107,42 +107,45 @@ def _pattern(raw: str) -> str:
 
 
 class Case(Strict):
-    """A rule that decides an operation's outcome from the response.
-
-    The rule applies if the response has `status`, and the text at `path` `equals`, `contains` or `matches` the given
-    text. Conditions that are not given hold for every response. `result` is a constant or a path, as in `Request.done`.
-    """
+    """An entry of `cases`. It applies to a response that meets all of its conditions."""
 
     status: Status | None = None
+    """The status that the response must have."""
     path: Annotated[str, AfterValidator(_result)] = "body"
+    """The part of the body to test. If that part is absent, the case does not apply."""
     equals: Text | None = None
+    """The text that the part must equal."""
     contains: Text | None = None
+    """A text that the part must contain."""
     matches: Annotated[Text, AfterValidator(_pattern)] | None = None
+    """A regular expression that must match somewhere in the part."""
     outcome: Literal["done", "refused", "indeterminate"]
+    """`done`, `refused` if the operation certainly did not happen, or `indeterminate`."""
     result: Annotated[Any, AfterValidator(_result)] = "body"
+    """The result, as a constant or a path."""
 
 
 class Request(Strict):
-    """The HTTP request for an operation, and the interpretation of the response.
-
-    `done` lists the statuses that mean success, and `refused` lists the statuses that mean definite failure. Any other
-    status is indeterminate. Each listed status maps to a constant result, or to the result's path in the response, such
-    as `body.value|base64`.
-
-    With `optional`, a result that is missing from the JSON body is null.
-
-    Some servers report a failure with a status listed in `done`. For such servers, `succeeded` is the path to a Boolean
-    field that must also be true. The first of `cases` that applies to a response takes precedence over all of these.
-    """
+    """The HTTP request for an operation, and the interpretation of the response."""
 
     request: str
+    """The method and the path, such as `GET /kv/{key}`."""
     body: Annotated[Any, JsonText] = None
+    """The body. A string is sent as it is, and any other value as JSON."""
     headers: dict[str, Text] = {}
+    """Additional headers."""
     done: Results = {200: "body", 201: "body", 204: "body"}
+    """The statuses that mean success. A mapping gives each its result: a constant, or a path such as `body.value`."""
     refused: Results = {}
+    """The statuses that mean that the request certainly had no effect. `{409: body.value}` also extracts the current
+    value, and `{404: null}` says that the key was absent; so does null with 410, but with no other status. Checkers
+    verify that value, so extract it only if it caused the refusal."""
     optional: bool = False
+    """Whether a result that is absent from the JSON body is null."""
     succeeded: Annotated[str, AfterValidator(_result)] | None = None
+    """The path to a flag that must be true as well as the status. Otherwise, the operation did not happen."""
     cases: list[Case] = []
+    """Rules that decide the outcome from the body. The first that applies takes precedence over the fields above."""
 
     @model_validator(mode="after")
     def _makes_sense(self) -> Request:
@@ -221,10 +224,15 @@ class Client(Strict):
     model_config = ConfigDict(frozen=True, extra="allow")
 
     http: Annotated[dict[str, dict[str, Request]], AfterValidator(_requests)] | None = None
+    """The request for each operation, grouped by workload."""
     command: ClientWords | None = None
+    """A client program, which exchanges lines of JSON with splitbrain."""
     python: Annotated[str, AfterValidator(_class)] | None = None
+    """A client class, such as `client.py:Client`."""
     shared: bool = False
+    """Whether one process of `command` serves all clients."""
     workloads: list[Annotated[str, AfterValidator(_check_workload)]] = []
+    """The workloads of a class or a program; `read-write` by default. For a protocol, a selection of its workloads."""
 
     @model_validator(mode="before")
     @classmethod
@@ -327,16 +335,17 @@ def _claimed(names: list[str], info: ValidationInfo) -> list[str]:
 
 
 class Promise(Strict):
-    """An entry in the `claims` list of a target file.
-
-    Examples are `linearizable` and `{expect: linearizable, workload: register, nemeses: [partition, kill]}`. A claims
-    file accepts the same forms.
-    """
+    """An entry of `claims`: an expectation such as `linearizable`, or a mapping with these fields."""
 
     id: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]*$")] | None = None
+    """The claim's ID; the name of its checker by default."""
     expect: Annotated[EXPECTATION, AfterValidator(_expectation)]
+    """The expectation, as in a plan."""
     workload: Annotated[str, AfterValidator(_check_workload)] | None = None
+    """The workload; by default, each that supports the checker."""
     nemeses: Annotated[list[str], AfterValidator(_claimed)] | None = None
+    """The faults under which the claim holds, or `[none]`. By default, it holds under all but `corruption`, `wipe`
+    and `surge`."""
 
     def faults(self, usual: Iterable[str]) -> frozenset[str]:
         """Returns the fault families under which the claim holds. `nemeses: [none]` means only without faults."""
@@ -344,17 +353,16 @@ class Promise(Strict):
 
 
 class Leader(Strict):
-    """The HTTP request that asks a node which node is the leader.
-
-    The request is sent to `port`, which defaults to the clients' port. The response holds the leader's name or address.
-    Alternatively, the response says whether the responding node is the leader. If `equals` is set, a node is the leader
-    if its response holds that text.
-    """
+    """The HTTP request that asks a node which node is the leader."""
 
     request: str
+    """The method and the path. If the nodes with clients name no leader, the others with the same port are asked."""
     value: Annotated[str, AfterValidator(_result)] = "body"
+    """The path to the leader's name, address or URL, or to a flag that is true on the leader itself."""
     port: Port | None = None
+    """The port for the request; by default, that of the clients."""
     equals: Text | None = None
+    """If this is set, the leader is the node that returns this text."""
 
 
 def _ready(raw: object) -> object:
@@ -367,15 +375,17 @@ def _ready(raw: object) -> object:
 
 
 class Ready(Strict):
-    """The check that must succeed on each of `nodes` before the load: an HTTP path, a command or a client operation.
-
-    `nodes` lists roles or nodes. By default, the check applies to the nodes that serve clients.
-    """
+    """The check that must succeed before the load. It has exactly one of `path`, `command` and `operation`."""
 
     path: Annotated[str, Field(pattern="^/")] | None = None
+    """A path that must answer `GET` with the status 200. `ready: /health` is short for it."""
     command: NodeWords | None = None
+    """A command that must exit with 0 on the node."""
     operation: Literal["read", "write"] | None = None
+    """`read` or `write`, which the client must perform successfully. It uses the key 999999999, and is not part of the
+    history. `write` needs a client for `read-write` or `register`."""
     nodes: Names = []
+    """The roles or nodes to check; by default, those that serve clients."""
 
     @model_validator(mode="after")
     def _one_kind(self) -> Ready:
@@ -392,28 +402,33 @@ def _token_pattern(raw: bool | str) -> bool | str:
 
 
 class Step(Strict):
-    """An entry in the `setup` list.
-
-    The command runs on `node`. If `node` is a role, the command runs on the first node of that role. With `token`, its
-    output has the value of `{token}` in the headers of `api`: the last line, or the match of a regular expression.
-    """
+    """An entry of `setup`: a command, or a mapping with these fields."""
 
     command: NodeWords
+    """The command. It has the environment, user and working directory of the node's first program."""
     node: str | None = None
+    """The node on which it runs; by default, the first that serves clients. A role stands for its first node."""
     retry: bool = True
+    """Whether a failed step is repeated until `ready_timeout` expires."""
     token: Annotated[bool | str, AfterValidator(_token_pattern)] = False
+    """Supplies `{token}` for the headers of `api`. `true` takes the last line of the output. A regular expression takes
+    its last match, or the first group of that match."""
 
 
 class Replica(Strict):
-    """The `replica` field: a command or a request that returns a node's own copy of the data.
+    """The `replica` field: a command, or a mapping with these fields.
 
-    The result is a JSON object or list, or lines of a key and a value. `nodes` lists the roles or nodes to compare.
+    The result is a node's own copy of the data: a JSON object or list, or lines that each begin with a key.
     """
 
     command: NodeWords | None = None
+    """A command that prints the copy. It may print 8,000 bytes, so print a digest of more."""
     request: Annotated[str, Field(pattern=r"^GET /\S*$")] | None = None
+    """Instead of `command`, a request such as `GET /dump`."""
     value: Annotated[str, AfterValidator(_result)] = "body"
+    """The path to the copy in the response."""
     nodes: Names = []
+    """The roles or nodes to compare."""
 
     @model_validator(mode="after")
     def _one_kind(self) -> Replica:
@@ -448,41 +463,73 @@ def _rejoin_words(words: tuple[str, ...]) -> tuple[str, ...]:
 
 
 class TestFields(Strict):
-    """The fields that describe how to test a system, rather than how to run it. Compose files have the same fields.
-
-    `folder` is the directory of the file. `clients` lists the roles or nodes to which clients are bound.
-    """
+    """The fields that describe how to test a system, rather than how to run it. Compose files have the same fields."""
 
     folder: str | None = None
+    """The directory against which relative paths are resolved; by default, that of the file."""
     port: Port | None = PORT
+    """The port for clients, or null. With a protocol as the `client`, its usual port is the default. A node is up when
+    it accepts connections there."""
     peers: Peers = Peers()
+    """The format of `{peers}` and `{nodes}`."""
     lists: dict[RoleName, NodeList] = {}
+    """Named lists of nodes, for `{lists.NAME}`."""
     setup: list[Annotated[Step, BeforeValidator(with_command)]] = []
+    """Commands that must succeed once, in this order, before the load. Their output is in `logs/NODE/setup.log`."""
     ready: Annotated[Ready | None, BeforeValidator(_ready)] = None
+    """The check that precedes the load: an HTTP path, a command or an operation."""
     ready_timeout: Seconds | None = None
+    """The time limit for the start and the setup, and again for `ready`; 60 s by default in a target file. If it is
+    set, it also limits the wait for a node's ports."""
     start_date: Annotated[str, AfterValidator(field_types.normalized_date)] | None = None
+    """The date at which a simulation begins, or `now`. The default is 2026-01-01, or later if a TLS certificate that
+    the file names or contains would not be valid yet."""
     leader: str | Leader | None = None
+    """The name of the leader, or the request that finds it, so that faults can aim at it."""
     spare: Annotated[dict[str, Annotated[Names, AfterValidator(_families)]], BeforeValidator(_spared)] = {}
+    """The roles or nodes that faults must leave alone: `[web]`, or `{web: [kill, power]}` for only some faults."""
     logs: list[Path_] = []
+    """Log files under `{data}` to save with the run. Standard output and standard error are always saved."""
     clients: Names = []
+    """The roles or nodes to which clients connect; by default, those with a port."""
     client: Client = Client.model_validate({"http": CONVENTION})
+    """The client that performs operations. By default, it sends `GET /kv/KEY` and `PUT /kv/KEY`."""
     api: Annotated[sections.ApiFields | None, BeforeValidator(sections.expand_api_shorthand)] = None
+    """A test that is learned from an OpenAPI description. `api: /openapi.json` is short for its field `openapi`."""
     claims: list[Annotated[Promise, BeforeValidator(_promise)]] = []
+    """The target's claims. The default is those of the protocol, or else the strongest claim of each workload."""
     drop_claims: DroppedClaims = []
+    """The default claims that the target does not make, such as `no-crash`."""
     test: SuiteEntries = []
+    """Your own test commands."""
     test_timeout: Seconds | None = None
+    """The time for which a test command may outlast the load; 2 minutes by default. It also limits the setup of a
+    template, and the total time of the final commands."""
     operator: OperatorEntries = {}
+    """Maintenance commands that run as faults (docs/faults.md)."""
     promote: str | None = None
+    """The name of the operator command that promotes a standby."""
     rejoin: Annotated[Words, AfterValidator(_rejoin_words)] | None = None
+    """The command that makes the old primary a standby after a promotion. Without it, that node stays retired."""
     membership: MembershipFields | None = None
+    """The commands that remove and add members (docs/faults.md)."""
     replica: Annotated[Replica | None, BeforeValidator(with_command)] = None
+    """How to read a node's own copy of the data, for the claim `replicas-agree`."""
     capacity: Capacity = {}
+    """The requests a second that each role or node answers in the simulator; unlimited by default."""
     rejections: dict[str, Annotated[Names, AfterValidator(_rejection_texts)]] = {}
+    """For each role or node with a `capacity`, the texts that mark a reply as a cheap rejection."""
     restart_unhealthy: Names = []
+    """The roles or nodes that are restarted if their health check keeps failing."""
     recovery_time: Seconds | None = None
+    """The approximate time to recover from a fault, by which campaigns pace their faults; measured by default."""
     max_delay: Seconds | None = None
+    """The longest time for which a sweep holds a message or stalls a thread; 2 minutes by default."""
     reuse_disks: bool | None = None
+    """Whether the runs of a campaign begin with the disks of a finished setup. By default, a test run decides."""
     trials: list[TrialFields] = []
+    """Parts of plans that every campaign also runs, with the fields `workload`, `nemeses`, `script`, `fault_times`,
+    `nodes`, `concurrency`, `time`, `timeout`, `settle` and `value_size`."""
 
     @model_validator(mode="after")
     def _lists_exist(self) -> Self:
@@ -558,14 +605,26 @@ class Fields(TestFields, NodeFields):
     """
 
     count: Count | None = None
+    """A fixed number of nodes, which are named `n1`, `n2` and so on. By default, the plan's `nodes` decides."""
     overrides: dict[str, Override] = {}
+    """The node fields of individual nodes, such as `{n1: {command: ./kv --bootstrap}}`."""
     roles: dict[RoleName, Role] = {}
+    """Groups of nodes, each with its own node fields."""
     packages: list[str] = []
+    """For `docker`, the Debian packages that the program needs. If they include Python modules, `python3` and `python`
+    are Debian's Python."""
     image: str | None = None
+    """For `docker`, the base image; a slim Python image by default. Files that a command names as arguments are copied
+    to the same paths in it."""
     dockerfile: FileBeside | None = None
+    """For `docker`, a Dockerfile instead of `image`. The file's directory is the build context, so exclude `runs` in
+    `.dockerignore`. An image without a shell is layered on a slim Python image."""
     standalone: bool = False
+    """Whether campaigns also test a single node."""
     variants: dict[RoleName, Override] = {}
+    """Named sets of node fields under which the claims hold too. Campaigns test each."""
     variant: str | None = None
+    """The name of the variant to run."""
 
     @model_validator(mode="before")
     @classmethod

@@ -85,13 +85,16 @@ class Peers(Strict):
     """The format of the node lists that replace the placeholders `{peers}` and `{nodes}`."""
 
     each: Annotated[str, AfterValidator(_each)] = "{name}={address}:{port}"
+    """The text for one node, with the placeholders that describe a single node."""
     join: str = ","
+    """The separator. With a space, each node is a separate argument of a command."""
 
 
 class NodeList(Peers):
-    """An entry of `lists`: a selection of nodes and their format. An empty `nodes` selects all nodes."""
+    """An entry of `lists`: a selection of nodes and their format."""
 
     nodes: Names = []
+    """The roles or nodes to list; all by default."""
 
 
 class ProgramFields(Strict):
@@ -115,43 +118,59 @@ class NewVersion(Strict):
 
 
 class NodeFields(Strict):
-    """The fields that describe one node.
-
-    `after` lists the nodes to wait for. The default condition is `completed` for a one-shot node, and `healthy` for any
-    other node.
-    """
+    """The fields that describe one node."""
 
     command: NodeWords | None = None
+    """The command that starts the server in the foreground. A word that names a file beside the target file becomes its
+    absolute path."""
     programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(with_command)]] = {}
+    """Further programs by name, each a command or a mapping with `command` and any of `port`, `environment`,
+    `directory` and `unprivileged`. They share the node's data and faults, and have separate logs."""
     idle: bool = False
+    """Whether the node has no program, and only runs setup steps and test commands. No fault affects it."""
     environment: dict[str, Template] = {}
+    """Additional environment variables."""
     files: Files = {}
+    """Text files to write under `{data}` before the first start. `{from: kv.conf}` reads the text from a file."""
     directory: Template | None = None
+    """The working directory; `{data}` by default."""
     unprivileged: bool = False
+    """Whether the server runs as a user who owns the data directory, for servers that refuse to run as root."""
     hostname: HostName | None = None
+    """The host name, such as `db{number}.example.test`; the node's name by default."""
     aliases: list[HostName] = []
+    """Further host names that resolve to the node."""
     health: NodeWords | None = None
+    """A command that exits with 0 once the node is healthy."""
     after: Annotated[dict[str, Condition | None], BeforeValidator(_conditions)] = {}
+    """The roles or nodes for which the first start waits. A mapping gives each a condition: `started` once it accepts
+    connections, `healthy`, or `completed` once it has exited with 0. The default is `completed` for a one-shot node,
+    and otherwise `healthy`."""
     restart: Literal["no", "on-failure", "always"] = "no"
+    """With `on-failure` or `always`, a node whose program exits starts again after a delay that grows as in Docker.
+    Such an exit is not a crash."""
     one_shot: bool = False
+    """Whether the command runs once, and must exit with 0 before the load."""
     upgrade: NewVersion | None = None
+    """The next version's `command`, `programs`, `environment`, `directory` and `health` (docs/faults.md)."""
 
 
 class Override(NodeFields):
     """The fields in which one node differs from the rest of its role."""
 
     port: Port | None = None
+    """The port for clients. A role has none unless the file sets one."""
     peers: Peers = Peers()
+    """The format of `{peers}` and `{nodes}`."""
 
 
 class Role(Override):
-    """An entry of `roles`.
-
-    With `count`, the role `db` has the nodes `db1`, `db2` and so on. Without `count`, it has a single node named `db`.
-    """
+    """An entry of `roles`. It also takes the fields of a node."""
 
     count: Count | None = None
+    """With a count, the role `db` has the nodes `db1`, `db2` and so on. Without one, it has the single node `db`."""
     overrides: dict[str, Override] = {}
+    """The node fields of individual nodes of the role."""
 
 
 class _TopLevel(Protocol):
@@ -298,25 +317,33 @@ def _report(path: str) -> str:
 
 
 class SuiteEntry(Strict):
-    """An entry in the `test` list: a command, a compose `service` whose command runs tests, or Antithesis templates.
-
-    If `node` is a role, the command runs on a random node of that role. An exit code in `indeterminate` is neither a
-    success nor a violation. `report` says where the command writes the results of its tests. A `local` final check
-    need not contact another node. `files` is filled in from `templates`: it maps each `TEMPLATE/NAME` to whether it
-    is executable. `prepare` lists the nemeses for which the nodes must be prepared, because the command injects them.
-    """
+    """An entry of `test`: a command, or a mapping with exactly one of `command`, `service` and `templates`."""
 
     command: Annotated[Words, AfterValidator(_test_words)] | None = None
+    """The command, with the placeholders of its node."""
     when: Literal["serial", "parallel", "once", "anytime", "final"] = "serial"
+    """`serial` or `parallel` to repeat it during the load, alone or in up to `concurrency` copies; `anytime` to repeat
+    it beside any other command; `once`, which is the default of a service; or `final`, after the faults."""
     service: str | None = None
+    """A service of a compose file whose command runs the tests."""
     node: str | None = None
+    """The node on which it runs, or a role for a random one of its nodes. The default is the first idle node, or else
+    the first that is exempt from all faults, or else the first server."""
     name: Annotated[str, Field(min_length=1, max_length=100)] | None = None
+    """The name in the history and the verdict; that of the program by default."""
     indeterminate: list[Annotated[int, Field(ge=1, le=255)]] = []
+    """The exit codes that are neither a success nor a violation."""
     prepare: list[Any] = []
+    """The nemeses that the command injects itself, and for which the nodes must be prepared, such as `[power]`."""
     report: Annotated[str, Field(min_length=1, max_length=1000), AfterValidator(_report)] | None = None
+    """Where the command writes the results of its tests: `output`, or a file, a directory or a glob relative to its
+    working directory. In a directory, the files `*.xml`, `*.tap`, `*.json` and `*.jsonl` are read."""
     local: bool = False
+    """Whether a `final` command may pass without contacting a server, because it reads only files."""
     templates: str | None = None
+    """The directory of Antithesis test templates."""
     files: dict[str, bool] = {}
+    """Filled in from `templates`: whether each `TEMPLATE/NAME` is executable."""
 
     @model_validator(mode="before")
     @classmethod
@@ -445,19 +472,28 @@ Allowance = Annotated[dict[str, Names], BeforeValidator(_allowance), AfterValida
 class ApiFields(Strict):
     """The setting `api`.
 
-    `openapi` is a path on the service if it begins with a slash, and otherwise a file. `file` names the learned file,
-    and `learned` holds its contents in a plan.
+    A resource is named by the path at which it is created, or by the end of that path. In `allow`, a resource's whole
+    path names only that resource.
     """
 
     openapi: Annotated[str, AfterValidator(_location)]
+    """The description: a path on the service if it begins with a slash, and otherwise a file."""
     base: Annotated[str, AfterValidator(_base)] | None = None
+    """The prefix of all paths; by default, that of the description."""
     headers: Annotated[dict[str, Text], AfterValidator(_headers)] = {}
+    """The headers of every request. They may use `${NAME}` and `{token}`, and replace generated ones such as `Host`."""
     examples: dict[str, dict[str, Any]] = {}
+    """For each resource, the fields and path parameters that a create needs, but that learning did not find."""
     skip: Names = []
+    """The resources to leave alone, with everything below their paths."""
     allow: Annotated[list[Allowance], BeforeValidator(as_list)] = []
+    """Accepted anomalies, each with its resources. A name alone, as in `[lost-update]`, accepts it everywhere."""
     fresh_reads: bool = False
+    """Whether the target also claims `no-stale-read`."""
     file: str | None = None
+    """The learned file; by default `NAME.learned.yaml`, where `NAME` is the target's name."""
     learned: dict[str, Any] | None = None
+    """Filled in by splitbrain: the contents of the learned file, in a stored plan."""
 
     @property
     def is_served(self) -> bool:

@@ -29,7 +29,7 @@ def from_docstrings(kind: type, names: Collection[str]) -> dict[str, str]:
     texts: dict[str, str] = {}
     for base in vars(kind).get("__orig_bases__", kind.__bases__):
         if base.__module__.startswith("splitbrain."):
-            texts |= from_docstrings(base, names)
+            texts |= from_docstrings(base, getattr(base, "model_fields", names))
     own = _attribute_docstrings(kind.__module__).get(kind.__name__, {})
     general, _, attributes = inspect.cleandoc(kind.__doc__ or "").partition(ATTRIBUTES)
     prose, *items = map(unwrapped, general.split("\n- "))

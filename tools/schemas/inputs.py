@@ -18,7 +18,6 @@ from splitbrain.harness.plans import script
 from splitbrain.harness.plans.plan import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD, NamedPart, Plan, PluginSpec
 from splitbrain.targets.compose import project
 from splitbrain.targets.target_files import fields, sections
-from splitbrain.targets.target_files.sections import ApiFields
 from tools.schemas import descriptions, plugin_forms, short_forms
 from tools.schemas.short_forms import closed, with_synonyms
 from tools.schemas.translation import NULL, STRING, Schema, Translator, any_of, choice, described
@@ -40,9 +39,10 @@ class PlanFile(Plan):
 
 
 class TargetFile(fields.Fields):
-    """How to start a system, and how to test it."""
+    """How to start a system, and how to test it. The fields of a node are allowed too, as defaults for every node."""
 
     name: str = ""
+    """The target's name in runs and reports; by default, that of the file."""
 
 
 class ComposeSettings(project.Settings):
@@ -58,14 +58,7 @@ _PAGES: Mapping[type, tuple[str, ...]] = {
     script.Entry: ("plan.md",),
     claims_file.Settings: ("plan.md", "gate-rules.md"),
     claims_file.Entry: ("plan.md", "gate-rules.md"),
-    TargetFile: ("target-file.md",),
-    ComposeSettings: ("target-file.md", "compose.md"),
-    sections.Role: ("target-file.md",),
-    sections.Override: ("target-file.md",),
-    fields.Client: ("target-file.md",),
-    fields.Request: ("target-file.md",),
-    fields.Case: ("target-file.md",),
-    ApiFields: ("openapi.md",),
+    ComposeSettings: ("compose.md",),
 }
 """The pages with a table of a model's fields. A later page takes precedence."""
 

@@ -1,4 +1,4 @@
-"""The pages about target files and clients name every field and operation, and their examples are right."""
+"""The manual names every field of a target file and every operation of a client, and its examples are right."""
 
 import json
 import re
@@ -6,12 +6,11 @@ from pathlib import Path
 
 import pages
 import pytest
-import yaml
 
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
-from splitbrain.targets.target_files import fields
 from splitbrain.targets.target_files.operations import OPERATIONS, has_result
+from tools.schemas import fields_page
 
 DOCS = Path(__file__).parents[3] / "docs"
 
@@ -26,17 +25,8 @@ def rows(text: str) -> list[list[str]]:
     return [[cell.strip() for cell in line] for line in lines if "`" in line[0] + line[1]]
 
 
-def test_the_page_about_target_files_has_every_field_with_its_default() -> None:
-    documented = [(name.strip("`"), default) for name, default, _ in rows(section("target-file.md", "Fields"))]
-    assert sorted(name for name, _ in documented) == sorted(["name", *fields.Fields.model_fields])
-    for name, default in documented:
-        if default.startswith("`"):
-            written = fields.Fields.model_validate({"command": "x", name: yaml.safe_load(default.strip("`"))})
-            assert getattr(written, name) == fields.Fields.model_fields[name].default, name
-    assert {name.strip("`") for name, *_ in rows(section("target-file.md", "Clients").partition("\n### ")[0])} == {
-        *(fields.Client.model_fields.keys() - {"shared"}),
-        *fields.Request.model_fields,
-    }
+def test_the_reference_of_fields_is_current() -> None:
+    assert fields_page.FILE.read_text(encoding="utf-8") == fields_page.text(), "run: python -m tools.schemas"
 
 
 @pytest.mark.parametrize("page", ["target-file.md", "your-store.md"])
