@@ -272,7 +272,7 @@ async def _check_versions(broker: Broker, node: str) -> None:
             has = f"versions {offered[key].start} to {offered[key].stop - 1}" if key in offered else "none"
             raise UsageError(
                 f"{NAME}: the built-in client needs version {version} of the request {name}, but {node} offers {has}\n"
-                "list only brokers under `clients`, check `port`, or write a client class (docs/clients.md)"
+                "list only brokers under `clients`, check `port`, or write a client class (docs/your-store.md)"
             )
 
 

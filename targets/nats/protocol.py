@@ -224,7 +224,7 @@ async def _open(line: Connection, node: str, tls_start: TlsStart) -> None:
         if "authorization violation" in str(problem).lower():
             raise UsageError(
                 f"{NAME}: {node} rejects the login; the server said: {problem.__cause__}\n"
-                "set `user` and `password`; for tokens, NKeys and JWTs, write a client class (docs/clients.md)"
+                "set `user` and `password`; for tokens, NKeys and JWTs, write a client class (docs/your-store.md)"
             ) from None
         raise
 

@@ -142,7 +142,7 @@ def lacking(protocol: str, node: str, need: str, said: object) -> UsageError:
     """Returns the error for a server that requires something which the protocol's clients lack."""
     return UsageError(
         f"{protocol}: {node} requires {need}, which the built-in client lacks; the server said: {said}\n"
-        "turn that off for the test, or write a client class with the system's own driver (docs/clients.md)"
+        "turn that off for the test, or write a client class with the system's own driver (docs/your-store.md)"
     )
 
 

@@ -101,7 +101,7 @@ _ADVICE = {
     403: _LOGIN,  # ACCESS_REFUSED
     530: _LOGIN,  # NOT_ALLOWED
     406: "set `queues`, or remove the existing queue",  # PRECONDITION_FAILED
-    540: "the built-in client needs publisher confirms and `basic.get` (docs/clients.md)",  # NOT_IMPLEMENTED
+    540: "the built-in client needs publisher confirms and `basic.get` (docs/your-store.md)",  # NOT_IMPLEMENTED
     542: "set `queues: classic`",  # Qpid's code for an invalid argument
 }
 """The errors that waiting rarely cures, each with its remedy."""

@@ -6,6 +6,6 @@
 #   set         add(key, value), read(key)           set-full: each added value stays in the set
 #   queue       enqueue(key, value), dequeue(key)    total-queue: no value is lost, in whatever order they arrive
 #
-# `splitbrain docs clients` has more workloads, and the result of each operation.
+# `splitbrain docs target-file#operations` has more workloads, and the result of each operation.
 client: {python: client.py:Client, workloads: [read-write]}
 claims: [linearizable]

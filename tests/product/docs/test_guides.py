@@ -28,7 +28,6 @@ PREPARATIONS = {
     "own-checker.md": "",
     "runs.md": "",
     "simulator.md": FAILED_RUN,
-    "systems.md": NEW_SERVER,
     "test.md": "",
     "test-commands.md": NEW_SERVER,
     "test-runners.md": "",
@@ -59,7 +58,7 @@ def guides() -> list[str]:
     return re.findall(r"\n- .*\]\(([\w-]+\.md)\)", section)
 
 
-@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS, "python-store.md", "regions.md", "scenarios.md"}))
+@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS, "regions.md", "scenarios.md", "your-store.md"}))
 def test_a_guide_shows_output_and_only_that_of_commands_which_are_run(page: str) -> None:
     quoting = [command for command in pages.read(DOCS / page).commands if command.told]
     assert quoting

@@ -38,15 +38,15 @@ def test_the_target_file_that_a_page_begins_with_is_one(page: str, tmp_path: Pat
     resolve(Plan.build({}, tmp_path / "plan.yaml"))
 
 
-def test_the_system_that_the_page_about_roles_begins_with_is_one(tmp_path: Path) -> None:
-    (tmp_path / "shop.yaml").write_text(pages.read(DOCS / "systems.md").files["shop.yaml"])
+def test_the_system_with_a_setup_is_one(tmp_path: Path) -> None:
+    (tmp_path / "shop.yaml").write_text(pages.read(DOCS / "your-store.md").files["shop.yaml"])
     assert resolve(Plan.build({"target": str(tmp_path / "shop.yaml")})).system.serving == ["web1", "web2"]
 
 
-def test_the_page_about_clients_has_every_operation() -> None:
+def test_the_manual_has_every_operation() -> None:
     documented: dict[str, dict[str, bool]] = {}
     names: list[str] = []
-    for workloads, fs, _, result in rows(section("clients.md", "Operations")):
+    for workloads, fs, _, result in rows(section("target-file.md", "Operations")):
         names = re.findall(r"`([\w-]+)`", workloads) or names
         for name in names:
             documented.setdefault(name, {}).update({f: bool(result) for f in re.findall(r"`(\w+)`", fs)})
@@ -56,6 +56,6 @@ def test_the_page_about_clients_has_every_operation() -> None:
 
 
 def test_the_lines_of_the_protocol_are_json() -> None:
-    lines = re.findall(r"^\{.*\}$", section("clients.md", "A program"), re.MULTILINE)
+    lines = re.findall(r"^\{.*\}$", section("your-store.md", "Clients"), re.MULTILINE)
     asked = [json.loads(line) for line in lines if '"f"' in line]
     assert [has_result(op["workload"], op["f"]) for op in asked] == [False, True]

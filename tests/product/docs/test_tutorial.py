@@ -74,21 +74,31 @@ def test_a_command_about_overload_ends_and_prints_as_told(command: pages.Command
     test_a_command_ends_and_prints_as_told(command, tmp_path)
 
 
-@pytest.mark.long(but=["your-store.md-docker"])
+OWN_SERVER = ROOT / "docs" / "your-store.md"
+PYTHON_STORE = ROOT / "examples" / "python-store" / "README.md"
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(
-    "kind", ["", pytest.param("process", marks=pytest.mark.process), pytest.param("docker", marks=pytest.mark.docker)]
+    ("page", "kind"),
+    [
+        pytest.param(OWN_SERVER, "", id="own-server"),
+        pytest.param(OWN_SERVER, "process", id="own-server-process", marks=pytest.mark.process),
+        pytest.param(PYTHON_STORE, "", id="python-store"),
+        pytest.param(PYTHON_STORE, "process", id="python-store-process", marks=pytest.mark.process),
+        pytest.param(PYTHON_STORE, "docker", id="python-store-docker", marks=pytest.mark.docker),
+    ],
 )
-@pytest.mark.parametrize("page", ["your-store.md", "python-store.md"])
-def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: str, kind: str, tmp_path: Path) -> None:
+def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: Path, kind: str, tmp_path: Path) -> None:
     """Step by step in one folder, on simulated nodes or on real ones of one kind."""
-    for step in pages.read(ROOT / "docs" / page).steps:
+    if page == PYTHON_STORE:
+        shutil.copytree(page.parent, tmp_path, dirs_exist_ok=True)
+    for step in pages.read(page).steps:
         if not isinstance(step, pages.Command):
             file = tmp_path / step[0]
             file.parent.mkdir(exist_ok=True)
             file.write_text(step[1])
         elif step.run and step.needs == kind:
-            if kind and (tmp_path / "pyproject.toml").exists():
-                assert shell.run("pip install .", tmp_path).returncode == 0
             shell.holds(step, tmp_path)
 
 
