@@ -86,7 +86,7 @@ def cluster_obstacle(cluster: str) -> str | None:
 
 def cluster_remedy(cluster: str) -> str:
     option = "" if cluster == "sim" else f" --cluster {cluster}"
-    return f"put `splitbrain linux{option}` before the command (docs/platforms.md)"
+    return f"put `splitbrain linux{option}` before the command (docs/install.md)"
 
 
 # The slow preparation that this process is busy with, such as building an image, for its progress line.

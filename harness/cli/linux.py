@@ -1,6 +1,6 @@
 """The `linux` command, and what other commands need in order to move into the container of `harness.launcher`.
 
-It also has what `doctor` says about platforms. The README and docs/platforms.md make the same claims.
+It also has what `doctor` says about platforms. The README and docs/install.md make the same claims.
 """
 
 import platform
@@ -74,7 +74,7 @@ def command(cluster: str, words: tuple[str, ...]) -> int:
 
     COMMAND is one of splitbrain's commands, or any program. The exit code is that of COMMAND. This needs a Docker
     engine, and builds an image on first use. On macOS, splitbrain's commands do this by themselves if they need Linux.
-    See docs/platforms.md.
+    See docs/install.md.
 
     \b
     Examples:

@@ -196,7 +196,7 @@ def _is_the_users(path: Path) -> bool:
     return not _hides_the_system(path) and not is_mounted(path, _OWN)
 
 
-# The options of `docker run` that each cluster needs. docs/platforms.md explains them to users.
+# The options of `docker run` that each cluster needs. docs/install.md explains them to users.
 
 LABEL_VALUE = "linux"
 """The value of splitbrain's label on the launcher's containers, images and volumes."""

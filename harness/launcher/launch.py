@@ -186,7 +186,7 @@ def _is_in_foreground() -> bool:
 
 _INSTALL = (
     "a Linux container needs Docker Desktop, OrbStack or Colima "
-    "(`brew install colima docker docker-buildx && colima start`), or Docker Engine on Linux; see docs/platforms.md"
+    "(`brew install colima docker docker-buildx && colima start`), or Docker Engine on Linux; see docs/install.md"
 )
 
 

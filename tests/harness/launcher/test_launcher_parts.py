@@ -119,12 +119,12 @@ def test_another_architecture_gets_the_source_of_the_whole_core() -> None:
     crates = {f"{manifest.parent.name}/src/lib.rs" for manifest in ROOT.glob("core/*/Cargo.toml")}
     assert crates < image.core_source().keys()
     [rust] = image._core("riscv64").other_images
-    assert f"`{rust}`" in (ROOT / "docs/platforms.md").read_text()
+    assert f"`{rust}`" in (ROOT / "docs/install.md").read_text()
 
 
 @pytest.mark.parametrize("cluster", LINUX_CLUSTERS)
 def test_the_manual_lists_each_privilege(cluster: str) -> None:
-    rows = (ROOT / "docs" / "platforms.md").read_text().splitlines()
+    rows = (ROOT / "docs" / "install.md").read_text().splitlines()
     included = tuple(f"| `{one}`" for one in LINUX_CLUSTERS[: LINUX_CLUSTERS.index(cluster) + 1])
     listed = " ".join(row for row in rows if row.startswith(included))
     for option in container.cluster_options(cluster, MagicMock(), {}):
