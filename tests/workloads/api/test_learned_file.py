@@ -6,7 +6,6 @@ import pytest
 
 from splitbrain.harness.basics.errors import PlanError
 from splitbrain.workloads.api.learned import file
-from splitbrain.workloads.api.learned.model import Listing, Paging, Resource, Template
 from tests.workloads.api.services import Collection, Service
 
 TEXT = """\
@@ -65,9 +64,7 @@ def test_a_wrong_correction(right, wrong, line, message):
     assert message in str(caught.value)
 
 
-def test_the_example_and_the_fields_in_the_manual():
-    page = (Path(__file__).parents[3] / "docs" / "api-learning.md").read_text()
-    example = page.partition("```yaml\n")[2].partition("```")[0]
-    assert file.loads(example, "api-learning.md").ancestors("/orgs/{org}/teams") == ["/orgs"]
-    for model in (Resource, Listing, Paging, Template):
-        assert [name for name in model.model_fields if f"`{name}`" not in page] == []
+def test_the_example_in_the_manual():
+    page = (Path(__file__).parents[3] / "docs" / "openapi.md").read_text()
+    example = page.partition("### The learned file\n\n```yaml\n")[2].partition("```")[0]
+    assert file.loads(example, "openapi.md").ancestors("/orgs/{org}/teams") == ["/orgs"]

@@ -27,9 +27,11 @@ class Template(_Part):
     request: str
     """The method and the path, such as `GET /orgs/<sent.name>`."""
     body: Any = None
+    """The body, which is sent as JSON."""
     media_type: str = Field(default=JSON, pattern=r"^[\w.+-]+/[\w.+-]+$")
+    """The media type of the body."""
     headers: dict[str, str] = {}
-    """Here, the unique number is a new one in each request."""
+    """Additional headers. Here, the unique number is a new one in each request."""
     if_match: bool = False
     """Whether the item is read first, and its ETag is sent as `If-Match`."""
     copies: tuple[str, ...] = ()
@@ -129,7 +131,8 @@ class Paging(_Part):
     """How to get the next page of a list."""
 
     kind: Literal["page", "offset", "cursor", "link"]
-    """`parameter` counts pages, counts rows, or repeats a value of the response; or the response names a URL."""
+    """`page` or `offset` if `parameter` counts pages or rows, `cursor` if it repeats a value of the response, or `link`
+    if the response names a URL, of which only the query is used."""
     parameter: str = ""
     """The query parameter that selects the page."""
     first: int = 1
@@ -154,6 +157,7 @@ class Listing(_Part):
     """How to list the items of a resource."""
 
     request: Template
+    """The request for the first page."""
     rows: str = ""
     """The place of the array in the response."""
     mark: Mark
@@ -161,6 +165,7 @@ class Listing(_Part):
     longest: int = Field(ge=1)
     """The most rows that were seen in one response. A response with fewer rows was not cut off."""
     paging: Paging | None = None
+    """How to get the further pages."""
     eventual: bool = False
     """Whether the list shows a create or a delete only after a delay."""
     fields: dict[str, str] = {}
@@ -177,6 +182,7 @@ class Job(_Part):
     id: str = ""
     """The place in the response to the create that gives `<got.job>`."""
     read: Template
+    """The request that reads the job."""
     result: str = ""
     """The place in the response to `read` that gives `<got-location>`, once the job has finished."""
 
@@ -189,21 +195,28 @@ class Resource(_Part):
     own_parents: tuple[str, ...] = ()
     """The parents of which each item needs a new one, as in a one-to-one relation."""
     create: Template
+    """The request that creates an item."""
     job: Job | None = None
+    """The job that a create starts, if it does not create the item at once."""
     extras: dict[str, Any] = {}
     """Further fields for the body of `create`. An item that is to be a parent does not get them."""
     read: Template
+    """The request that reads an item."""
     mark: Mark
-    """How to recognize the item in the response to `read`."""
+    """How to recognize the item in the response to `read`: a `place`, and the value that it `reads`. That value has
+    `<n>`, or is an identifier such as `<got.id>`."""
     parts: dict[str, Template] = {}
     """Further reads that show what a create stored. `content` treats each as a field with the given name."""
     content: dict[str, Any] = {}
-    """What a read shows of a create with `extras`, by place."""
+    """What a read shows of a create with `extras`, by place. `*` stands for all elements of an array, null for any
+    value, and `<origin>` for the scheme and the host of a URL."""
     overwritten: tuple[str, ...] = ()
     """The places of `content` that an update of another field changes."""
     fields: dict[str, Update] = {}
-    """The fields that can be written, by their place in the response to `read`. Each update leaves the others alone."""
+    """For each place in the response to `read`, the `update` that writes only that field, and what a read then `reads`.
+    With `renames`, the field is the mark."""
     list: Listing | None = None
+    """How to list the items."""
     delete: Template | None = None
     """A delete after which the item is neither read nor listed."""
     updates_create: bool = False
@@ -223,7 +236,7 @@ class Resource(_Part):
     views: tuple[Template, ...] = ()
     """Other reads that succeed for every item."""
     notes: tuple[str, ...] = ()
-    """What does not hold, and is therefore not checked."""
+    """What does not hold, and is therefore not checked. A note that begins with `suspected` prevents a pass."""
 
     @field_validator("extras", "content")
     @classmethod
