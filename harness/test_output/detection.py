@@ -97,7 +97,7 @@ def _words(line: str) -> str:
 UNBUILT = "unbuilt"
 """The field of a failed execution's error that quotes the build tool."""
 
-BUILD_ADVICE = "a run has no internet and none of your caches, so build the tests before it (see docs/test-runners.md)"
+BUILD_ADVICE = "a run has no internet and none of your caches, so build the tests before it (see docs/scenarios.md)"
 
 _MESSAGES = (
     # Go

@@ -57,7 +57,7 @@ or
 
 With `test: []`, only crashes, assertions and health checks are judged, as suits a system with its own load.
 `splitbrain new target --from {file}` writes such settings to a separate file (see docs/compose.md).
-With `--language`, it also writes a first fault test (see docs/test-runners.md)"""
+With `--language`, it also writes a first fault test (see docs/scenarios.md)"""
 
 _log = logging.getLogger(__name__)
 

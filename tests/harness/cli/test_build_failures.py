@@ -51,4 +51,4 @@ def test_only_a_command_that_never_worked_is_excused(splitbrain: Splitbrain, ver
     done = splitbrain("run", "t.yaml", "--time", "2s", "--seed", "1")
     printed = done.stdout + done.stderr
     assert f" {verdict}  " in done.stdout and " t: test commands" in done.stdout
-    assert ("docs/test-runners.md" in printed) == (verdict == "error")
+    assert ("docs/scenarios.md" in printed) == (verdict == "error")

@@ -11,7 +11,6 @@ from tests.support.supervised import needs_namespaces
 
 DOCS = Path(__file__).parents[3] / "docs"
 
-NEW_SERVER = "splitbrain new target kv"
 FAILED_RUN = pages.read(DOCS / "runs.md").commands[0].script
 
 PREPARATIONS = {
@@ -20,7 +19,6 @@ PREPARATIONS = {
     "checkers.md": "",
     "client-faults.md": "",
     "explain.md": "",
-    "fault-api.md": NEW_SERVER,
     "fault-costs.md": "",
     "faults.md": "",
     "gate.md": "",
@@ -29,8 +27,6 @@ PREPARATIONS = {
     "runs.md": "",
     "simulator.md": FAILED_RUN,
     "test.md": "",
-    "test-commands.md": NEW_SERVER,
-    "test-runners.md": "",
     "verdicts.md": "",
 }
 """The pages that no other module tests, each with the commands that it expects its reader to have run."""

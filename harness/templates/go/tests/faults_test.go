@@ -1,4 +1,4 @@
-// Calls splitbrain's fault API: see `splitbrain docs fault-api`. An error fails the test with the server's message.
+// Calls splitbrain's fault API: see `splitbrain docs scenarios`. An error fails the test with the server's message.
 package tests
 
 import (

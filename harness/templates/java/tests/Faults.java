@@ -7,7 +7,7 @@ import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.util.StringJoiner;
 
-/** Calls splitbrain's fault API: see `splitbrain docs fault-api`. An error is thrown with the server's message. */
+/** Calls splitbrain's fault API: see `splitbrain docs scenarios`. An error is thrown with the server's message. */
 public final class Faults {
     private static final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 

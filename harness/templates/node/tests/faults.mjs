@@ -1,4 +1,4 @@
-// Calls splitbrain's fault API: see `splitbrain docs fault-api`. An error is thrown with the server's message.
+// Calls splitbrain's fault API: see `splitbrain docs scenarios`. An error is thrown with the server's message.
 
 export const kill = (node) => call("POST", `/nodes/${node}/kill`);
 export const start = (node) => call("POST", `/nodes/${node}/start`);

@@ -1,4 +1,4 @@
-//! Calls splitbrain's fault API: see `splitbrain docs fault-api`. An error panics with the server's message.
+//! Calls splitbrain's fault API: see `splitbrain docs scenarios`. An error panics with the server's message.
 #![allow(dead_code)]
 
 use std::io::{Read, Write};
