@@ -30,6 +30,7 @@ DOCUMENTS = [
         ROOT / folder / "README.md"
         for folder in ("benchmarks", "bugs", "checkers", "core", "nemeses", "targets", "tests", "tools")
     ),
+    *ROOT.glob("core/*/README.md"),
     *ROOT.glob("harness/**/README.md"),
 ]
 README = ROOT / "README.md"

@@ -1,4 +1,4 @@
-"""Decides whether a design can lose an acknowledged write, from the rules for ext4 in docs/disk-model.md.
+"""Decides whether a design can lose an acknowledged write, from the rules for ext4 in core/supervisor/README.md.
 
 It shares no code with the simulator. A file is a list of writes, of which a crash leaves any part that includes the
 synced ones. Directory operations survive in order up to any point, and every sync makes them all durable.
