@@ -1,4 +1,4 @@
-"""Judges the read-only transactions of replicas by what a replica promises; see docs/replica-reads.md.
+"""Judges the read-only transactions of replicas by what a replica promises; see docs/databases.md.
 
 Each level of the claim `replica-reads` forbids the anomalies of the weaker ones too. The history has these operations:
 

@@ -78,7 +78,7 @@ def test_correct_servers_pass(gate_of, protocol: str) -> None:
 
 
 def test_the_manual_explains_every_blind_spot() -> None:
-    lines = (Path(__file__).parents[3] / "docs" / "database-rules.md").read_text().splitlines()
+    lines = (Path(__file__).parents[3] / "docs" / "databases.md").read_text().splitlines()
     for spot in table.BLIND_SPOTS:
         [line] = [line for line in lines if spot.reason in line]
         assert all(f"`{workload}`" in line for workload in spot.workloads)

@@ -15,7 +15,7 @@ PAGE = Path(__file__).parents[3] / "docs" / "database-promises.md"
 _INTRODUCTION = """\
 # What each database promises
 
-These tables decide the [default claims](database-rules.md#default-claims) of a database. A row applies to a server that
+These tables decide the [default claims](databases.md#default-claims) of a database. A row applies to a server that
 reports the facts in its first column, and links to the vendor's statement. Several rows may apply at once.
 
 | the default claims | meaning |
@@ -35,9 +35,9 @@ Most facts are settings, under the server's own names. These are not:
 
 | fact | meaning |
 | --- | --- |
-| `storage` | [Where the data is](database-rules.md#storage). |
-| `observed syncs` | How often the server [was seen to sync](database-rules.md#observed-syncs). |
-| `replication` | [How the servers replicate](database-rules.md#replication-and-durability-in-sql). |
+| `storage` | [Where the data is](databases.md#syncs-and-storage). |
+| `observed syncs` | How often the server [was seen to sync](databases.md#syncs-and-storage). |
+| `replication` | [How the servers replicate](databases.md#replication-and-durability-in-sql). |
 | `manager` | `patroni` if Patroni runs the server. |
 | `proxy` | `Pgpool-II with failover` if the clients use Pgpool-II, and its settings let it detach a server. |
 | `brokers for internal topics` | Whether the brokers suffice for the replicas of Kafka's own topics. |
