@@ -2,7 +2,7 @@
 
 A read of a list reveals the order of its appends, and therefore the dependencies between transactions. For snapshot
 isolation, the checker also searches for an order of the appends that no read returned. The algorithms are in
-`core/checkers/src/txn` and are described in docs/isolation.md.
+`core/checkers/src/txn` and are described in docs/checkers.md.
 """
 
 import time

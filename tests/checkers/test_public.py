@@ -25,9 +25,10 @@ def test_the_documented_examples_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    first, second = EXAMPLES
+    first, second, _own_checker = EXAMPLES
+    Path("history.edn").write_text(DOCUMENT.read_text().partition("<<'END'\n")[2].partition("END\n")[0])
     exec(first, {})
-    assert "stale-read x Process 1" in capsys.readouterr().out
+    assert "stale-read Process 1" in capsys.readouterr().out
     names: dict[str, object] = {}
     exec(second, names)
     for model in (names["as_function"], names["as_table"]):

@@ -23,7 +23,6 @@ PREPARATIONS = {
     "faults.md": "",
     "gate.md": "",
     "handover.md": FAILED_RUN,
-    "own-checker.md": "",
     "runs.md": "",
     "simulator.md": FAILED_RUN,
     "test.md": "",
@@ -33,7 +32,7 @@ PREPARATIONS = {
 
 
 @pytest.mark.system
-@pytest.mark.long(but=["own-checker.md", "test.md"])
+@pytest.mark.long(but=["checkers.md", "test.md"])
 @pytest.mark.timeout(1800)
 @needs_namespaces
 @pytest.mark.parametrize("page", PREPARATIONS)

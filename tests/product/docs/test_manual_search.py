@@ -120,7 +120,7 @@ def test_a_search_needs_words() -> None:
     [
         ("Why inconclusive?", "troubleshooting"),
         ("Which command should I use?", "README"),
-        ("How do I add my own checker?", "own-checker"),
+        ("How do I add my own checker?", "checkers"),
     ],
     ids=["inconclusive", "command", "checker"],
 )
