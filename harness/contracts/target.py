@@ -418,7 +418,7 @@ Kind = Literal["first", "parallel", "serial", "singleton", "anytime", "eventuall
 """The kind of a test command, which determines when the command runs.
 
 `check` commands run after the final reads of any workload. The other kinds run only in the `commands` workload, and
-follow the rules of Antithesis test templates (docs/test-commands.md).
+follow the rules of Antithesis test templates (docs/scenarios.md).
 """
 
 DRIVERS: tuple[Kind, ...] = ("parallel", "serial", "singleton")

@@ -225,7 +225,7 @@ _NOT_YET_VALID = re.compile(
 )
 """How OpenSSL, Go, Node.js, Java and rustls refuse such a certificate. Go uses the same words for an expired one."""
 
-_DATE_REMEDY = "add `start_date: now` to the target file or the compose settings (docs/systems.md)"
+_DATE_REMEDY = "add `start_date: now` to the target file or the compose settings (docs/your-store.md)"
 _NEIGHBOURS_MAX = 1000
 """The number of files beside a target file among which certificates are sought."""
 

@@ -285,7 +285,7 @@ def _spared_file(claims: _Claims, run: RecordedRun) -> RunResult | None:
             if file := evidence.measured.get("unreached"):
                 why = (
                     f"the power loss of {node} could not undo its changes to {file}, which is outside its disk or "
-                    "beyond the limits for mapped files: keep the node's files in {data} (docs/disk-model.md#limits)"
+                    "beyond the limits for mapped files: keep the node's files in {data} (docs/simulator.md#the-disk)"
                 )
                 return RunResult(Verdict.INCONCLUSIVE, why, is_outage=True)
     return None

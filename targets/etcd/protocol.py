@@ -310,5 +310,5 @@ async def _call(gateway: Gateway, node: str, path: str, body: Mapping[str, Any])
             raise
     raise UsageError(
         f"{NAME}: {node} does not serve etcd's JSON gateway, and the built-in client lacks gRPC; {path} gave {said}\n"
-        "check `port`, turn on --enable-grpc-gateway, or write a client class with a gRPC driver (docs/clients.md)"
+        "check `port`, turn on --enable-grpc-gateway, or write a client class with a gRPC driver (docs/your-store.md)"
     )

@@ -377,9 +377,7 @@ def _path(target: Target) -> str:
     if missing := [program for program, place in found.items() if place is None]:
         problem = not_installed(target.name, missing, service.packages)
         if invocation.is_launched():
-            raise Unsupported(
-                f"{problem}; add it to the Linux container with the setting `packages` (docs/platforms.md)"
-            )
+            raise Unsupported(f"{problem}; add it to the Linux container with the setting `packages` (docs/install.md)")
         raise Unsupported(f"{problem}; alternatively, use --cluster docker")
     usual = PATH.split(":")
     own = dict.fromkeys(str(Path(place).parent) for place in found.values() if place)

@@ -620,7 +620,7 @@ class Ext4Disk(SimDisk):
 
 # The evidence of a power loss on the disk of a Python store: what each file lost.
 #
-# The fields are those of the simulator for real programs, which `docs/disk-model.md` lists.
+# The fields are those of the simulator for real programs, which `docs/simulator.md` lists.
 
 FILES_MAX = 16
 """The maximum number of files in the evidence, which is stored in the history."""

@@ -1,7 +1,7 @@
 //! The file system that the simulated disks imitate.
 use serde_json::Value;
 
-/// The file system decides which states a power loss can leave. See `docs/disk-model.md`.
+/// The file system decides which states a power loss can leave. See `core/supervisor/README.md`.
 #[derive(Debug, Default, Clone, Copy, PartialEq)]
 pub enum FileSystem {
     #[default]

@@ -1,6 +1,6 @@
 //! A node's simulated disk. It tracks which changes are durable and which ones a power loss may discard.
 //!
-//! `docs/disk-model.md` states the rules.
+//! `core/supervisor/README.md` states the rules.
 //!
 //! The real files act as the page cache, and syncs never reach the real disk. Until a change is durable, the disk keeps
 //! the earlier state. The `pages` module keeps data and sizes, and the `journal` module keeps names. Every change has a
