@@ -84,5 +84,5 @@ def test_a_delay_is_not_called_a_loss_and_fails_only_a_deadline(splitbrain: Spli
     search = ("test", "mine:make", "--nodes", "1", "--seeds", "1", "--jobs", "1")
     late = splitbrain(*search, "--recovery", "90s")
     assert late.returncode == 1 and "It is only late" in late.stdout and "lost" not in late.stdout, late.stdout
-    accepted = splitbrain(*search, "--runs", "without-deadline")
+    accepted = splitbrain(*search, "--runs", "without-deadline", SPLITBRAIN_WAIT_BUDGET="1m")
     assert accepted.returncode == 0 and "were right only" in accepted.stderr, accepted.stdout
