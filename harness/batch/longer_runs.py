@@ -34,11 +34,13 @@ _log = logging.getLogger("splitbrain")
 
 # Late writes.
 
-_LONG_WAIT_S = 75 * 60.0
+LONG_WAIT_S = 75 * 60.0
 """An hour is a common time after which a queue takes a job back from a silent worker."""
 
-_BUDGET_VARIABLE, _BUDGET = "SPLITBRAIN_WAIT_BUDGET", "10s"
-"""The CPU time of the long wait, which each true loss pays. It lets an idle queue on PostgreSQL wait for 25 minutes."""
+LONG_WAIT_CPU_S = 40.0
+"""An idle queue on PostgreSQL needs about 30 CPU seconds for the whole wait. A busier system gets less far."""
+
+_BUDGET_VARIABLE = "SPLITBRAIN_WAIT_BUDGET"
 
 _DELAYS_ALLOWED = 2
 """A later run may use the same plan with another seed, and then meet a longer delay."""
@@ -67,19 +69,19 @@ def plan_with_enough_time(outcome: Outcome) -> Plan | None:
     if not (failed and (budget_s := _budget_cpu_s()) and _may_be_late(outcome)):
         return None
     plan = outcome.experiment.plan
-    longer = _with_wait(plan, _LONG_WAIT_S).with_quotas({"cpu": budget_s + outcome.stats.get("wall_s", 0)})
+    longer = with_wait(plan, LONG_WAIT_S).with_quotas({"cpu": budget_s + outcome.stats.get("wall_s", 0)})
     with explaining("the replay with a long wait failed", _log.debug), side_run(longer) as replay:
         if replay.history and failed <= {claim.id for claim in replay.claims if claim.verdict is Verdict.PASS}:
-            return _with_wait(plan, math.ceil(_DELAYS_ALLOWED * time_to_settle_s(replay.history)))
+            return with_wait(plan, math.ceil(_DELAYS_ALLOWED * time_to_settle_s(replay.history)))
     return None
 
 
 def _budget_cpu_s() -> float:
     try:
-        return duration_s(os.environ.get(_BUDGET_VARIABLE) or _BUDGET)
+        return duration_s(os.environ.get(_BUDGET_VARIABLE) or LONG_WAIT_CPU_S)
     except UsageError as problem:  # it must not hide a verdict
         _log.warning("warning: %s is ignored: %s", _BUDGET_VARIABLE, problem)
-        return duration_s(_BUDGET)
+        return LONG_WAIT_CPU_S
 
 
 def _may_be_late(outcome: Outcome) -> bool:
@@ -94,7 +96,7 @@ def _may_be_late(outcome: Outcome) -> bool:
     return not RecordedRun.of(outcome).proven_before(phase_marks(history)["final"].time, failed)
 
 
-def _with_wait(plan: Plan, wait_s: float) -> Plan:
+def with_wait(plan: Plan, wait_s: float) -> Plan:
     """Raises the settings that bound the wait. A plan that has neither gets a `patience`, which claims nothing."""
     stated = [name for name in ("patience", "recovery") if getattr(plan, name)]
     return plan.model_copy(update=dict.fromkeys(stated or ["patience"], wait_s))

@@ -25,6 +25,7 @@ from splitbrain.harness.batch import builds
 from splitbrain.harness.batch.attempts import Attempt, Attempts, try_plan
 from splitbrain.harness.batch.evidence import RunTimes
 from splitbrain.harness.batch.failure_identity import KnownFailure
+from splitbrain.harness.batch.longer_runs import LONG_WAIT_CPU_S, LONG_WAIT_S, with_wait
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import SPLITS, STALLS
 from splitbrain.harness.contracts.checker import Expectation
@@ -521,12 +522,6 @@ class StoredReduction(Reduction):
 #
 # A job queue may take minutes to deliver a job again. Until then, the job looks lost.
 
-_LONG_WAIT_S = 75 * 60.0
-"""An hour is a common time after which a queue takes a job back from a silent worker."""
-
-_CPU_S_MAX = 40.0
-"""An idle queue on PostgreSQL needs about 30 CPU seconds for the whole wait. A busier system gets less far."""
-
 
 def wait_longer(reduction: StoredReduction) -> None:
     """Replays the smallest run with a long wait if it failed only after its own, and stores the result.
@@ -539,7 +534,7 @@ def wait_longer(reduction: StoredReduction) -> None:
         return
     target = resolve(plan).target
     allowed_s = time_to_recover_s(plan, target)
-    if target.recovery_s or not 0 < allowed_s <= min(waited_s, _LONG_WAIT_S / 2):
+    if target.recovery_s or not 0 < allowed_s <= min(waited_s, LONG_WAIT_S / 2):
         return
     attempt = _replay(reduction, longer)
     # A replay that passes without a long wait has taken another course.
@@ -560,7 +555,4 @@ def _replay(reduction: StoredReduction, plan: Plan) -> Attempt:
 
 
 def _with_long_wait(plan: Plan) -> Plan:
-    """Raises the settings that bound the wait. A plan that has neither gets a `patience`, which claims nothing."""
-    stated = [name for name in ("patience", "recovery") if getattr(plan, name)]
-    waits = dict.fromkeys(stated or ["patience"], _LONG_WAIT_S)
-    return plan.model_copy(update={**waits, "quotas": plan.quotas.changed({"cpu": _CPU_S_MAX})})
+    return with_wait(plan, LONG_WAIT_S).with_quotas({"cpu": LONG_WAIT_CPU_S})
