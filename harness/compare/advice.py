@@ -152,8 +152,9 @@ def _behaviour(columns: Sequence[TargetFigures]) -> str:
     if not any(column["is_partitioned"] for column in measured):
         return f"{harm or 'showed no violation'} {conditions(measured[0])}"
     if any(rules.judge_availability(run["sides"], {}).is_refuted for one in measured for run in (one, *one["runs"])):
-        return "turned customers away during a split" + f", and {harm}" * bool(harm)
-    return "always answered" + f", but {harm}" * bool(harm)
+        refusal = "turned customers away during a split"
+        return f"{refusal}, and {harm}" if harm else refusal
+    return f"always answered, but {harm}" if harm else "always answered"
 
 
 # The same advice by need, for the field `advice` of a comparison in which each target ran one workload.
