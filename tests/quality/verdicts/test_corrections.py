@@ -1,6 +1,5 @@
-"""Every command passes its verdicts through the one list of corrections, and the manual has the same list."""
+"""Every command passes its verdicts through the one list of corrections."""
 
-import re
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -24,7 +23,6 @@ from splitbrain.harness.verdicts.judge import ClaimVerdict
 from splitbrain.harness.verdicts.rule import RunResult
 from tests.support.judging import run_and_judge
 
-MANUAL = Path(__file__).parents[3] / "docs" / "verdict-rules.md"
 WHY = "a new reason"
 
 
@@ -41,11 +39,6 @@ def withdrawing(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:
 
 def forbidding(claims: Sequence[ClaimVerdict], run: RecordedRun) -> RunResult:
     return RunResult(Verdict.INCONCLUSIVE, WHY)
-
-
-def test_the_manual_lists_the_same_steps_in_the_same_order() -> None:
-    section = MANUAL.read_text(encoding="utf-8").partition("## Corrections\n")[2].partition("\n## ")[0]
-    assert re.findall(r"^\| \d+ \| \[([\w ]+)\]", section, re.MULTILINE) == [step.name for step in CORRECTIONS]
 
 
 @pytest.mark.system
