@@ -16,7 +16,7 @@ from splitbrain.harness.terminal import show
 from tests.harness.cli.conftest import Splitbrain
 
 ROOT = Path(__file__).parents[3]
-PAGE = pages.read(ROOT / "docs" / "cap-table.md")
+PAGE = pages.read(ROOT / "docs" / "compare.md")
 DEMO = PAGE.commands[0].script.strip()
 
 
@@ -35,7 +35,7 @@ def test_ten_lines_of_pandas_recompute_the_demo(
     show.draw(view.outline(document))
     screen = capsys.readouterr().out.splitlines()
     assert len(screen) <= 30 and max(map(len, screen)) <= 100
-    for page in ("README.md", "docs/cap-table.md"):
+    for page in ("README.md", "docs/compare.md"):
         assert "\n".join(line.rstrip() for line in screen[:-1]) in (ROOT / page).read_text()
 
     script = PAGE.files["recompute.py"]
