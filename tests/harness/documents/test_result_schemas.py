@@ -77,7 +77,7 @@ def test_every_command_with_json_has_a_schema() -> None:
 
 
 def test_the_manual_lists_every_schema() -> None:
-    page = (ROOT / "docs" / "json.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "formats.md").read_text(encoding="utf-8")
     assert set(re.findall(r"\]\(schemas/(.+?)\)", page)) == {file.name for file in SCHEMAS.glob("*.json")}
 
 
