@@ -326,7 +326,9 @@ def _made(factory: _Factory) -> object:
 
 _KINDS = {
     "targets": "A target is a system under test. Select one with `splitbrain run TARGET`, or `target:` in a "
-    "[plan](../plan.md). Each claim is followed by its workloads, unless it has the name of its workload.",
+    "[plan](../plan.md). Each claim is followed by its workloads, unless it has the name of its workload. "
+    "A target runs on `sim`, `process`, `docker` and `ssh`, unless it lists its clusters. "
+    "`splitbrain list bugs TARGET` describes its planted bugs.",
     "workloads": "A workload generates client operations. Select one with `--workload NAME`, or `workload:` in a "
     "[plan](../plan.md).",
     "nemeses": "A nemesis injects one family of faults. Select nemeses with `--nemesis NAME,NAME`, or `nemeses:` in a "
@@ -336,15 +338,15 @@ _KINDS = {
     "protocols": "A protocol supplies the clients for any server that speaks it. Name one under `client` in a "
     "target file or in the settings of a compose file ([Test a database](../databases.md)).",
     "clusters": "A cluster runs the nodes. Select one with `--cluster NAME`, or `cluster:` in a [plan](../plan.md). "
-    "[Installation](../install.md#what-each-cluster-needs) lists the requirements of each cluster.",
+    "[Installation](../install.md) lists the requirements of each cluster.",
 }
 
 _OPTIONS = "Write options next to the name: `{name: NAME, OPTION: VALUE}`."
 _OPTIONS_OF_PROTOCOLS = "Write options under the name: `client: {NAME: {OPTION: VALUE}}`."
 _UNSET = "An option without a default is not set unless you set it."
 
-_COMMON_MIN = 4
-"""The number of plugins that must share an option for a page to describe it once for all of them."""
+_USUAL_CLUSTERS = ("Clusters", ["docker", "process", "sim", "ssh"])
+"""The list that the introduction of the targets states once for all of them."""
 
 _CODE = re.compile(r"(`+[^`]*`+)")
 _MARKUP = re.compile(r"([\\*_\[\]<>])")
@@ -360,19 +362,16 @@ def write_pages(folder: Path) -> list[Path]:
 
 
 def page(kind: str) -> str:
-    """Returns the page for a plugin kind: an overview table, followed by a section for each plugin."""
-    names = plugin_names(kind)
-    overview = [
-        (f"[{printed_checker_name(name)}](#{printed_checker_name(name)})", plugin_summary(kind, name)) for name in names
-    ]
+    """Returns the page for a plugin kind: an index, the shared options, and a section for each plugin."""
+    described = {printed_checker_name(name): _described(kind, name) for name in plugin_names(kind)}
+    index = ", ".join(f"[{name}](#{name})" for name in described)
     options = _OPTIONS_OF_PROTOCOLS if kind == "protocols" else _OPTIONS
-    parts = [f"# {kind.capitalize()}", _KINDS[kind], f"{options} {_UNSET}", _table(("name", ""), overview)]
-    described = {name: _described(kind, name) for name in names}
+    parts = [f"# {kind.capitalize()}", _KINDS[kind], f"{options} {_UNSET}", f"This page has {index}."]
     if common := _common(one for one in described.values() if isinstance(one, Entry)):
         rows = [(_code(name), meaning) for name, meaning in common.items()]
         parts += ["## Common options", _table(("option", "meaning"), rows)]
     for name, entry in described.items():
-        parts += [f"## {printed_checker_name(name)}", *_section(entry, common)]
+        parts += [f"## {name}", *_section(entry, common)]
     return "\n\n".join(parts) + "\n"
 
 
@@ -384,9 +383,9 @@ def _described(kind: str, name: str) -> Entry | HarnessError:
 
 
 def _common(described: Iterable[Entry]) -> dict[str, str]:
-    """Returns the most frequent meaning of each option that many plugins share."""
+    """Returns the most frequent meaning of each option that several plugins share."""
     uses = Counter((option.name, option_meaning(option)) for entry in described for option in entry.options)
-    return dict(sorted(dict(pair for pair, count in reversed(uses.most_common()) if count >= _COMMON_MIN).items()))
+    return dict(sorted(dict(pair for pair, count in reversed(uses.most_common()) if count > 1).items()))
 
 
 def _section(entry: Entry | HarnessError, common: Mapping[str, str]) -> Iterator[str]:
@@ -409,15 +408,13 @@ def _with_default(option: Setting) -> str:
 
 def _facts(entry: Entry) -> Iterator[str]:
     """Yields the lists and tables that only this kind of plugin has."""
-    for title, words in name_lists(entry):
-        yield f"{title}: {', '.join(map(_code, words))}."
     facts = entry.facts
+    for title, words in [*name_lists(entry), ("Planted bugs", [bug["name"] for bug in facts.get("bugs", ())])]:
+        if words and (title, words) != _USUAL_CLUSTERS:
+            yield f"{title}: {', '.join(map(_code, words))}."
     for faults, expected in claims_by_faults(facts.get("claims", ())):
         claims = (_code(expect) + ("" if on == expect else f" ({on})") for expect, on in expected)
         yield f"Claims{faults and f' under {faults}'}: {', '.join(claims)}."
-    if bugs := facts.get("bugs"):
-        rows = [(_code(bug["name"]), as_sentence(bug["story"])) for bug in bugs]
-        yield _table(("planted bug", "description"), rows)
     if models := data_types_of(facts.get("models", {})):
         yield _table(
             ("model", "option", "default", "meaning"),
@@ -440,8 +437,6 @@ def _cell(text: str) -> str:
 
 def _prose(text: str) -> str:
     """Escapes the Markdown characters in docstring text, except inside backticks."""
-    if text.startswith("["):
-        return text
     return "".join(
         part if part.startswith("`") else _MARKUP.sub(r"\\\1", part) for part in _CODE.split(text.replace("``", "`"))
     )

@@ -34,7 +34,7 @@ class Load(Base):
     Args:
         keys (int): How many keys,
             also on two lines.
-        low, high: The ends of the range.
+        low, high: The ends of low|high.
 
     Raises:
         ValueError: never
@@ -108,8 +108,8 @@ def test_options_come_from_signature_and_docstrings() -> None:
     assert {option.name: (option.default, option.required, option.meaning) for option in entry.options} == {
         "keys": (3, False, "How many keys, also on two lines."),
         "rate": (1.5, False, "How often, all in all."),
-        "low": (None, False, "The ends of the range."),
-        "high": (None, True, "The ends of the range."),
+        "low": (None, False, "The ends of low|high."),
+        "high": (None, True, "The ends of low|high."),
         "mix": (("read", "write"), False, "Shares."),
     }, "without concurrency, which is a field of the plan"
     assert entry.to_json()["model"] == "register"
@@ -132,8 +132,9 @@ def test_a_plugin_that_does_not_load_is_one_line_with_the_reason() -> None:
 @pytest.mark.usefixtures("third_party")
 def test_the_page_has_them_all_and_no_cell_breaks_its_table() -> None:
     page = reference.page("workloads")
-    assert "| [x-load](#x-load) | Reads and writes \\| at once. |" in page
-    assert "| `high` | `required` | The ends of the range. |" in page
+    assert "[x-load](#x-load)" in page
+    assert "## x-load\n\nReads and writes | at once." in page
+    assert "| `high` | `required` | The ends of low\\|high. |" in page
     assert "## x-gone\n\nWorkload 'x-gone' of reference-plugins does not load" in page
 
 
