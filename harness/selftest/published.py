@@ -4,6 +4,7 @@ Each bug is described in a YAML file in `splitbrain/bugs`, which is named after 
 """
 
 import json
+import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -277,7 +278,8 @@ _INTRODUCTION = """# Real bugs
 
 Each entry can be reproduced in a released version of a real system. `splitbrain bugs reproduce NAME` downloads that \
 version, or uses the installed one, and runs it in the [simulator](simulator.md) under ordinary load and faults until \
-the bug occurs. It then runs the fixed version, or the setting that avoids the bug, on the same schedules.
+the bug occurs. It then runs the fixed version, or the setting that avoids the bug, on the same schedules. \
+A bug's name links to its file, which explains the bug and has its plan.
 
 <!-- not run: downloads packages -->
 ```sh
@@ -285,10 +287,14 @@ splitbrain bugs                          # list all bugs
 splitbrain bugs reproduce {example}
 ```
 
-The command prints how many runs and seconds it needed. `--clean-seeds` sets the number of runs of the fixed version \
-or setting. Several bugs need more than one seed, and the large servers need minutes.
+Several bugs need more than one seed, and the large servers need minutes.
 """
 
+_OTHER_FINDINGS = """## Other findings
+
+splitbrain has also found these failures, which `bugs reproduce` does not include. We have not reported them upstream, \
+and tested no power loss on real hardware. [The summary](../bugs/findings/summary.md) has their conditions and reports.
+"""
 
 _CUSTOM_BUGS = """## Describe another bug
 
@@ -310,7 +316,7 @@ seeds: 1                                 # about how many it takes; ten times as
 seconds: 10                              # about how long that takes
 ```
 
-[Packages](install.md#other-versions) are written as in a plan, with `sha256` for single-file packages. Without a package, the installed version is used.
+[Packages](install.md) are written as in a plan, with `sha256` for single-file packages. Without a package, the installed version is used.
 """  # noqa: E501
 
 
@@ -320,36 +326,28 @@ def bugs_page(bugs: Sequence[PublishedBug]) -> str:
     parts = [_INTRODUCTION.format(example=example)]
     for kind, group in by_kind(bugs).items():
         parts += [f"## {kind.value} ({len(group)})\n", _table(group)]
-    parts.append(FINDINGS.read_text(encoding="utf-8"))
-    parts += ["## Descriptions\n", *map(_story, bugs)]
-    return "\n".join([*parts, _CUSTOM_BUGS])
+    headlines = re.findall(r"^\*\*(.+?)\*\*", FINDINGS.read_text(encoding="utf-8"), re.MULTILINE)
+    return "\n".join([*parts, _OTHER_FINDINGS, *(f"- {headline}" for headline in headlines), "", _CUSTOM_BUGS])
 
 
 def _table(bugs: Sequence[PublishedBug]) -> str:
-    lines = ["| bug | system | symptom | found by |", "| --- " * 4 + "|"]
+    lines = ["| bug | system | symptom | does not occur | found by |", "| --- " * 5 + "|"]
     for bug in bugs:
-        cells = (
-            f"[{bug.name}](#{bug.name})",
-            f"{bug.system} {bug.broken.version}",
-            bug.title,
-            bug.found_by if bug.status is None else f"{bug.found_by}, {bug.status}",
-        )
+        finder = f"[{bug.found_by}]({bug.links[0]})" if bug.links else bug.found_by
+        name = f"[{bug.name}](../bugs/{bug.name}.yaml)"
+        credit = finder if bug.status is None else f"{finder}, {bug.status}"
+        cells = (name, f"{bug.system} {bug.broken.version}", bug.title, _control(bug), credit)
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
 
-def _story(bug: PublishedBug) -> str:
-    links = f" Published: {', '.join(f'<{link}>' for link in bug.links)}." if bug.links else ""
-    return f"### {bug.name}\n\n{bug.story.strip()} {_control(bug)}{links}\n"
-
-
 def _control(bug: PublishedBug) -> str:
     if bug.repaired.version != bug.broken.version:
-        return f"Version {bug.repaired.version} has the fix."
+        return f"in {bug.repaired.version}"
     before, after = _options({**bug.plan, **bug.broken.plan}), _options({**bug.plan, **bug.repaired.plan})
     changes = [f"with `{name}: {value}`" for name, value in after.items() if before.get(name) != value]
     changes += [f"without `{name}`" for name in before if name not in after]
-    return f"The problem does not occur {' and '.join(changes) or 'with other settings'}."
+    return " and ".join(changes) or "with other settings"
 
 
 def _options(plan: Mapping[str, Any]) -> dict[str, str]:

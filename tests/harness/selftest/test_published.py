@@ -99,7 +99,7 @@ def test_the_page_separates_fixed_defects_from_avoidable_behaviour_and_own_findi
 def test_every_finding_is_linked_and_has_a_valid_plan() -> None:
     folder, summary = published.FINDINGS.parent, published.FINDINGS.read_text()
     reports = {file.name: file.read_text() for file in folder.glob("*.md") if file != published.FINDINGS}
-    assert set(reports) == set(re.findall(r"\.\./bugs/findings/([\w-]+\.md)", summary))
+    assert set(reports) == set(re.findall(r"\]\(([\w-]+\.md)\)", summary))
     embedded = [plan for text in reports.values() for plan in re.findall("```yaml\n(.*?)```", text, re.DOTALL)]
     for text in (*embedded, *(file.read_text() for file in folder.glob("*.yaml"))):
         assert Plan.build(yaml.safe_load(text)).nemeses
