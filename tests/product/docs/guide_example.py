@@ -1,4 +1,4 @@
-"""Copies the example of docs/guide.md, with images that are assembled from this machine's Redis and Python.
+"""Copies the example of docs/compose.md, with images that are assembled from this machine's Redis and Python.
 
 python -m tests.product.docs.guide_example FOLDER
 """

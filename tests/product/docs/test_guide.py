@@ -1,4 +1,4 @@
-"""The commands of docs/guide.md work on its example, in their order."""
+"""The commands of docs/compose.md work on its example."""
 
 from pathlib import Path
 
@@ -10,7 +10,7 @@ from tests.product.docs import guide_example
 from tests.support.supervised import needs_namespaces
 from tests.support.tiers import needs
 
-GUIDE = pages.read(Path(__file__).parents[3] / "docs" / "guide.md")
+GUIDE = pages.read(Path(__file__).parents[3] / "docs" / "compose.md")
 
 
 @pytest.fixture
@@ -34,13 +34,10 @@ def test_the_example_passes_its_first_run_and_loses_an_order_without_its_databas
 
 
 @pytest.mark.long
-@pytest.mark.alone  # the commands have budgets of wall time
+@pytest.mark.alone  # the campaign has a budget of wall time
 @pytest.mark.timeout(3600)
-@needs(*guide_example.PROGRAMS, "patch")
+@needs(*guide_example.PROGRAMS)
 @needs_namespaces
-def test_the_guide_works_from_the_first_run_to_the_gate(example: Path) -> None:
-    run = ""
-    for command in GUIDE.commands:
-        printed = shell.holds(command, example, RUN=run)
-        if command.script.startswith("splitbrain campaign"):
-            run = shell.first_run(printed)
+def test_a_campaign_finds_the_lost_order(example: Path) -> None:
+    _, campaign = GUIDE.commands
+    shell.holds(campaign, example)
