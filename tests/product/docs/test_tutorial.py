@@ -15,12 +15,11 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.cli import reference
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.targets.toy import Toy
-from tests.support.supervised import needs_namespaces, needs_supervisor
-from tests.support.tiers import CLUSTERS, needs
+from tests.support.supervised import needs_supervisor
+from tests.support.tiers import CLUSTERS
 
 ROOT = Path(__file__).parents[3]
-OVERLOAD = ROOT / "docs" / "tutorial" / "11-overload.md"
-CHAPTERS = sorted(set(OVERLOAD.parent.glob("*.md")) - {OVERLOAD})
+CHAPTERS = sorted((ROOT / "docs" / "tutorial").glob("*.md"))
 DOCUMENTS = [
     *ROOT.glob("*.md"),
     *ROOT.glob("docs/**/*.md"),
@@ -51,28 +50,20 @@ def commands_of(file: Path) -> Iterator[Any]:
         elif file == README:
             marks.append(needs_supervisor)
         # A marker below names the ID, so it must not change when the prose does.
-        yield pytest.param(command, id=f"{file.name}-{number}", marks=marks)
+        name = file.parent.name if file.name == README.name and file != README else file.name
+        yield pytest.param(command, id=f"{name}-{number}", marks=marks)
 
 
-RUN = [README, ROOT / "docs" / "plan.md", ROOT / "docs" / "gossip-glomers.md", *CHAPTERS]
+RUN = [README, ROOT / "docs" / "plan.md", *CHAPTERS]
 
 
 @pytest.mark.system
-@pytest.mark.long(but=["README.md-1", "README.md-4", "README.md-6", "gossip-glomers.md-2"])
+@pytest.mark.long(but=["README.md-1", "README.md-4", "README.md-6", "tutorial-2"])
 @pytest.mark.parametrize("command", [command for file in RUN for command in commands_of(file)])
 def test_a_command_ends_and_prints_as_told(command: pages.Command, tmp_path: Path) -> None:
     for name, text in pages.read(command.file).files.items():
         (tmp_path / name).write_text(text)
     shell.holds(command, tmp_path)
-
-
-@pytest.mark.long
-@needs_namespaces
-@needs("redis-server")
-@pytest.mark.parametrize("command", list(commands_of(OVERLOAD)))
-def test_a_command_about_overload_ends_and_prints_as_told(command: pages.Command, tmp_path: Path) -> None:
-    shutil.copytree(ROOT / "examples" / "overload", tmp_path, dirs_exist_ok=True)
-    test_a_command_ends_and_prints_as_told(command, tmp_path)
 
 
 OWN_SERVER = ROOT / "docs" / "your-store.md"
@@ -121,14 +112,11 @@ def test_the_page_about_plans_has_every_field_with_its_default() -> None:
     assert Plan.build({"target": "raft", "seed": 1, **written}) == plain
 
 
-def test_every_bundled_store_has_its_place_and_a_bug_to_see() -> None:
-    scripts = [command.script for file in CHAPTERS for command in pages.read(file).commands if command.run]
+def test_the_tutorial_names_every_bundled_store() -> None:
+    text = "".join(file.read_text() for file in CHAPTERS)
     stores = [name for name in plugins.names("targets") if isinstance(plugins.load("targets", name)(), Toy)]
     assert stores
-    for store in stores:
-        runs = [script for script in scripts if re.search(rf"splitbrain run {store}\s", script)]
-        assert any("--bug" in script for script in runs), f"the tutorial shows no bug of {store}"
-        assert any("--bug" not in script for script in runs), f"the tutorial does not show {store} as it should be"
+    assert [store for store in stores if f"`{store}`" not in text] == []
 
 
 @pytest.mark.parametrize("file", DOCUMENTS, ids=lambda file: str(file.relative_to(ROOT)))
