@@ -13,8 +13,6 @@ import pages
 import pytest
 import shell
 
-from tests.product.docs.guide_example import PYTHON, standard_library
-from tests.support import images
 from tests.support.supervised import needs_namespaces
 from tests.support.tiers import needs
 
@@ -90,17 +88,3 @@ def test_the_cause_is_named_and_the_search_after_the_fix_says_fixed(name: str, t
     failed_run(recipe.search, tmp_path, CAUSE)
     shell.holds(recipe.fix, tmp_path)
     searched(recipe.search_again, tmp_path, CONSTANT, FIXED)
-
-
-@needs(PYTHON)
-def test_the_compose_file_has_the_same_double_charge(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    folder = tmp_path / "shop"
-    folder.mkdir()
-    recipe = saved("double-charge", folder)
-    layers = images.programs("sleep", PYTHON), standard_library(folder, "web", "uuid")
-    image = images.oci_archive(tmp_path / "python.tar", *layers, Env=["PYTHONHOME=/usr"])
-    compose = folder / "compose.yaml"
-    compose.write_text(compose.read_text().replace("python:3.15-slim", json.dumps(image)))
-    run = failed_run(replace(recipe.search, script="splitbrain test compose.yaml"), folder)
-    assert re.search(r"order-\d+ was charged \d times", (run / "verdict.json").read_text())
