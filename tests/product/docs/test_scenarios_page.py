@@ -37,10 +37,8 @@ def example(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.long
 @needs(*guide_example.PROGRAMS)
 def test_the_scenarios_of_the_page_fail_and_pass_as_it_shows(example: Path) -> None:
-    run = ""
     for command in SCENARIOS:
-        printed = shell.holds(command, example, RUN=run)
-        run = run or shell.first_run(printed)
+        shell.holds(command, example)
 
 
 @pytest.mark.long
