@@ -2,7 +2,9 @@
 
 Both check the same files, each in a separate process. The synthetic histories have verdicts known by construction. The
 published etcd histories are also checked if SPLITBRAIN_CORPUS is set. A wrong verdict makes the exit code 1.
-docs/benchmarks.md explains the columns.
+
+`read` is the CPU time to load the file, `cpu` that from the loaded history to the verdict and its proof, and `peak` the
+resident memory, including loading.
 """
 
 import sys

@@ -78,7 +78,7 @@ else
     (cd project && env -u XDG_RUNTIME_DIR -u XDG_CACHE_HOME -u XDG_STATE_HOME HOME="$PWD" $as_user pytest -q)
 fi
 
-# The example of docs/guide.md. Its images are assembled from this machine's Redis and Python.
+# The example of docs/compose.md. Its images are assembled from this machine's Redis and Python.
 if [ -z "$launcher" ] && { command -v redis-server >/dev/null || [ -n "${SPLITBRAIN_TEST_STRICT:-}" ]; }; then
     (cd "$checkout" && python -B -m tests.product.docs.guide_example "$place/orders")
     cd orders

@@ -148,7 +148,7 @@ OPTION_SYNONYMS = {
 }
 """The options that a guess can mean. It means the one that the command has, unless the command has the guess itself."""
 
-_GUIDES = {"nemeses": "faults", **dict.fromkeys(("checkers", "workloads", "clusters", "protocols"), "api")}
+_GUIDES = dict.fromkeys(("nemeses", "checkers", "workloads", "clusters", "protocols"), "api")
 """The page of the manual that shows how to write each kind of plugin for which there is no starter."""
 
 

@@ -63,7 +63,7 @@ def quota_error(node: str, quota: str, quotas: Quotas, usage: Usage, doing: str 
 
 # The capability `limits` of the simulators: a node with a capacity has one CPU, of which a fault leaves a part.
 
-NO_CPU = "simulated nodes use no virtual CPU time, unless they have a `capacity` (see docs/overload.md)"
+NO_CPU = "simulated nodes use no virtual CPU time, unless they have a `capacity` (see docs/faults.md#overload)"
 
 SetRates = Callable[[Mapping[str, float | None]], Mapping[str, int]]
 """Sets the requests a second of some nodes, or None for no limit. Returns the nanoseconds that each has been busy."""

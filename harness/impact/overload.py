@@ -450,7 +450,7 @@ def price_assumptions(traffic: Traffic) -> str:
         facts.append("such replies had the full price, unless `rejections` names them")
     facts += [f"{role} paid for no reply, so its capacity had no effect" for role in _idle_roles(traffic)]
     facts += _only_rejections(traffic)
-    return f"capacity: {'; '.join(facts)} (docs/overload.md)" if facts else ""
+    return f"capacity: {'; '.join(facts)} (docs/faults.md#overload)" if facts else ""
 
 
 def why_capacity_is_untested(traffic: Traffic) -> str:

@@ -1,4 +1,4 @@
-"""The simulation cache, which keeps the results of probes, first starts and measuring runs (docs/cache.md).
+"""The simulation cache, which keeps the results of probes, first starts and measuring runs.
 
 A simulation of programs is a function of what it is given, and of the host's files that it looks up. The first part
 is known beforehand, and is its key. The second is known only afterwards, so each entry lists its dependencies

@@ -1,7 +1,7 @@
 """Everything that changes a verdict after the rule for a pass has decided, in order.
 
-`CORRECTIONS` is the only such list, and docs/verdict-rules.md repeats it. Whoever judges a recorded run passes the
-verdicts through it. A correction reads only what the run has stored, so `check` agrees with the run.
+`CORRECTIONS` is the only such list. Whoever judges a recorded run passes the verdicts through it. A correction
+reads only what the run has stored, so `check` agrees with the run.
 """
 
 import math

@@ -56,8 +56,8 @@ _PLUGIN_KINDS = {TARGET: "targets", CLUSTER: "clusters", WORKLOAD: "workloads", 
 _PAGES: Mapping[type, tuple[str, ...]] = {
     PlanFile: ("plan.md",),
     script.Entry: ("plan.md",),
-    claims_file.Settings: ("plan.md", "gate-rules.md"),
-    claims_file.Entry: ("plan.md", "gate-rules.md"),
+    claims_file.Settings: ("plan.md", "gate.md"),
+    claims_file.Entry: ("plan.md", "gate.md"),
     ComposeSettings: ("compose.md",),
 }
 """The pages with a table of a model's fields. A later page takes precedence."""

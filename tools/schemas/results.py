@@ -80,7 +80,7 @@ STORED: Mapping[str, Any] = {
     "scenario": run_files.ScenarioResult,
     "simulation": run_files.SimulationDocument,
 }
-"""The stored documents that no command prints. docs/json.md names their files."""
+"""The stored documents that no command prints. docs/formats.md names their files."""
 
 
 def schemas() -> dict[str, Schema]:

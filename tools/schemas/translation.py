@@ -55,7 +55,7 @@ class Translator(GenerateJsonSchema):
         used = {name: schema for name, schema in self.definitions.items() if f'/{name}"' in everything}
         return {
             "$schema": "http://json-schema.org/draft-07/schema#",
-            "$comment": "Generated. See `splitbrain docs json`.",
+            "$comment": "Generated. See `splitbrain docs formats`.",
             "title": title,
             "allOf": [root],  # the siblings of a reference would be ignored
             "definitions": dict(sorted(used.items())),

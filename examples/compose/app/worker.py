@@ -1,4 +1,4 @@
-"""The worker. It ships the queued orders, and has the bug that docs/guide.md finds."""
+"""The worker. It ships the queued orders, and has the bug that docs/compose.md finds."""
 
 import logging
 import time

@@ -50,7 +50,7 @@ def test_a_guess_means_what_the_command_declares(guess: str, meant: str) -> None
     [
         ("campaign raft --duration 5m", r"(?s)ambiguous.*--time: .*--budget: "),
         ("run raft --duration 5s --time 6s", "--time 5s and --time 6s conflict"),
-        ("new fault slow", "splitbrain docs faults"),
+        ("new fault slow", "splitbrain docs api"),
     ],
 )
 def test_a_guess_without_one_meaning_is_refused(guess: str, message: str) -> None:

@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.network, needs("dockerd", "busybox
 
 ROOT = Path(__file__).parents[3]
 README = pages.read(ROOT / "README.md")
-FAILED_RUN = pages.read(ROOT / "docs" / "runs.md").commands[0]
+FAILED_RUN = pages.read(ROOT / "docs" / "explain.md").commands[0]
 """The README's server with its planted bug, in a single run. A search of one minute needs a fast machine."""
 SPLITBRAIN = Path(os.environ.get("SPLITBRAIN_TEST_PYTHON", sys.executable)).with_name("splitbrain")
 USER = 1234

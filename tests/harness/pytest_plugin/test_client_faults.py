@@ -22,7 +22,7 @@ from splitbrain.nemeses.sweep import Sweep
 from tests.harness.pytest_plugin.project import Project, verdict_of
 from tests.support.supervised import needs_namespaces
 
-_MANUAL = Path(__file__).parents[3] / "docs" / "client-faults.md"
+_MANUAL = Path(__file__).parents[3] / "docs" / "faults.md"
 
 _ON_ANY_CLUSTER = (
     "check_vanishing(system)",

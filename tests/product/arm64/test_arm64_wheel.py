@@ -11,7 +11,7 @@ from tools.arm64 import builds, machine
 pytestmark = EMULATED
 
 README = pages.read(machine.CHECKOUT / "README.md")
-FAILED_RUN = pages.read(machine.CHECKOUT / "docs" / "runs.md").commands[0]
+FAILED_RUN = pages.read(machine.CHECKOUT / "docs" / "explain.md").commands[0]
 """The README's server with its planted bug, in a single run. A search of one minute needs a fast machine."""
 
 COMPOSE_FILE = """

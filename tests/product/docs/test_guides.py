@@ -11,19 +11,15 @@ from tests.support.supervised import needs_namespaces
 
 DOCS = Path(__file__).parents[3] / "docs"
 
-FAILED_RUN = pages.read(DOCS / "runs.md").commands[0].script
+FAILED_RUN = pages.read(DOCS / "explain.md").commands[0].script
 
 PREPARATIONS = {
     "campaign.md": "",
-    "cap-table.md": "",
     "checkers.md": "",
-    "client-faults.md": "",
+    "compare.md": "",
     "explain.md": "",
-    "fault-costs.md": "",
     "faults.md": "",
     "gate.md": "",
-    "handover.md": FAILED_RUN,
-    "runs.md": "",
     "simulator.md": FAILED_RUN,
     "test.md": "",
     "verdicts.md": "",
@@ -53,7 +49,7 @@ def guides() -> list[str]:
     return re.findall(r"\n- .*\]\(([\w-]+\.md)\)", section)
 
 
-@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS, "regions.md", "scenarios.md", "your-store.md"}))
+@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS, "scenarios.md", "your-store.md"}))
 def test_a_guide_shows_output_and_only_that_of_commands_which_are_run(page: str) -> None:
     quoting = [command for command in pages.read(DOCS / page).commands if command.told]
     assert quoting

@@ -35,7 +35,7 @@ DOCUMENTS = [
 README = ROOT / "README.md"
 
 ONLY_IN_THE_WHEELS_CHECK = ("mv kv/", "splitbrain compare")
-"""The README's fix needs the example before it. Its comparison is also that of docs/cap-table.md."""
+"""The README's fix needs the example before it. Its comparison is also that of docs/compare.md."""
 
 
 def commands_of(file: Path) -> Iterator[Any]:

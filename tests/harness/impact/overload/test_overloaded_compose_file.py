@@ -18,7 +18,7 @@ from tests.support.tiers import needs
 
 pytestmark = [needs_namespaces, needs("redis-server", "redis-cli", PYTHON)]
 
-GUIDE = Path(__file__).parents[4] / "docs" / "overload.md"
+GUIDE = Path(__file__).parents[4] / "docs" / "faults.md"
 
 
 @pytest.fixture(autouse=True)
@@ -54,7 +54,7 @@ def write_compose_file(folder: Path, policy: str, **settings: Any) -> None:
 )
 def test_the_first_plan_of_the_guide(policy: str, verdict: Verdict, words: str, tmp_path: Path) -> None:
     write_compose_file(tmp_path, policy)
-    plan, *_ = re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+    plan, *_ = re.findall(r"```yaml\n(.*?)```", GUIDE.read_text().partition("\n## Overload\n")[2], re.DOTALL)
     outcome = run(tmp_path, **yaml.safe_load(plan))
     assert outcome.verdict is verdict, outcome.claims
     assert words in outcome.claims[0].why
