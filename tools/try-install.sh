@@ -31,6 +31,7 @@ pytest -q store.claims.yaml
 python -c 'from splitbrain import Node'
 splitbrain docs gate >gate.md
 grep -q "The gate" gate.md
+splitbrain docs upgrading | grep -c "what to do" >/dev/null
 splitbrain docs schemas/plan.json >plan.json
 splitbrain new target starter >/dev/null
 python -m json.tool plan.json >/dev/null
