@@ -39,6 +39,7 @@ from splitbrain.harness.contracts.system import Daemon as Daemon
 from splitbrain.harness.contracts.system import NodeService as NodeService
 from splitbrain.harness.contracts.target import Bug as Bug
 from splitbrain.harness.contracts.target import Membership as Membership
+from splitbrain.harness.contracts.target import OperatorCommand as OperatorCommand
 from splitbrain.harness.contracts.target import Replicated as Replicated
 from splitbrain.harness.contracts.target import Target as Target
 from splitbrain.harness.contracts.target import Trial as Trial

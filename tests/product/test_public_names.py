@@ -15,7 +15,7 @@ PAGE = (ROOT / "docs" / "api.md").read_text(encoding="utf-8")
 
 PROMISED = """
 Anomaly Body Budget Bug Checker Claim Client Cluster ClusterError CommandService Connection Daemon Evidence
-Effect FaultDescription ILLEGAL UNKNOWN FaultNotApplied Service System Servers WireProtocol SimCluster
+Effect FaultDescription ILLEGAL UNKNOWN FaultNotApplied OperatorCommand Service System Servers WireProtocol SimCluster
 Failed Fault FaultImpact Generator History HistoryError Host Indeterminate Injection Membership Model Nemesis Node
 NodeError NodeService Operation Outcome Replicated Result RpcError SplitbrainError Steps SyncClient Table Target
 Toy Trial Type Unsupported UsageError Verdict Workload WrongAnswer check check_leniently generators operations run
