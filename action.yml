@@ -4,7 +4,7 @@ branding: {icon: git-merge, color: red}
 inputs:
   claims: {description: The claims file., default: claims.yaml}
   working-directory: {description: The directory in which the gate runs. The other files are relative to it., default: .}
-  budget: {description: "Wall time after which no new run starts, such as 10m.", default: ""}
+  budget: {description: "The wall time for all runs, such as 10m. Reducing a failure takes further time.", default: ""}
   baseline: {description: A file of known violations that do not fail the job., default: ""}
   inconclusive: {description: "The effect of an inconclusive claim on the job: fail or warn.", default: fail}
   jobs: {description: The number of parallel runs; empty for one per core., default: ""}

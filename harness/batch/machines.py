@@ -79,7 +79,7 @@ def connect_to_ray(address: str) -> None:
     try:
         import ray
     except ImportError:
-        raise UsageError("--ray needs Ray on every machine: pip install 'ray>=2.40,<3'") from None
+        raise UsageError("--ray needs Ray on every machine: pip install 'ray>=2.55'") from None
     os.environ.setdefault("RAY_USAGE_STATS_ENABLED", "0")
     with _own_signals():
         try:

@@ -307,6 +307,7 @@ def _values(node: str | None, f: str, key: Any, value: Any) -> _Values:
 # Finds the times in which a system served nothing through several heals.
 
 _HEALS_MIN = 2
+"""The number of heals without any service after which the service counts as lost."""
 
 _CALM_NS_MIN = 5_000_000_000
 """The time that the heals must leave the system in all. A burst of faults may end sooner than one election."""
