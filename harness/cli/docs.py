@@ -1,8 +1,7 @@
 """The `splitbrain docs` command, which prints or searches the installed manual.
 
 A search uses SQLite's full-text search, and builds its indexes in memory. A section's score is a weighted sum of BM25
-scores: those of its text, its best passage, its heading, its keywords and the links to it. docs/benchmarks.md says
-how often the first result has the answer.
+scores: those of its text, its best passage, its heading, its keywords and the links to it.
 """
 
 import json
@@ -273,10 +272,8 @@ _SYNONYMS = {
 }
 """Maps a term of the manual to the everyday words for it. A query with one of these words also looks for the term."""
 
-_PAGE_WEIGHTS = {"questions": 1.25, "benchmarks": 0.7, "database-promises": 0.7}
-"""A short answer comes before the longer section that it links to, although its own link raises that section's score.
-A higher weight would put a short answer first even for a query such as `gate`, which names a page.
-The long tables of measurements and of vendors' promises mention many words that they do not explain."""
+_PAGE_WEIGHTS = {"benchmarks": 0.7, "database-promises": 0.7}
+"""The long tables of measurements and of vendors' promises mention many words that they do not explain."""
 
 _LAST_PAGE = "upgrading"
 """This page mentions every subject in passing. It comes last, unless the query is about upgrading."""

@@ -81,7 +81,7 @@ def test_one_page_leaves_room_for_others() -> None:
 
 
 def test_words_that_name_no_page_are_searched() -> None:
-    assert docs("double", "charge").startswith("recipes/double-charge: A double charge\n  A customer pays once")
+    assert docs("double", "charge").startswith("recipes/double-charge: A double charge\n  A caller that gets no reply")
 
 
 def test_the_page_of_a_result_can_be_printed() -> None:
@@ -103,6 +103,10 @@ def test_a_section_has_its_subsections_and_its_former_anchors() -> None:
     section = '## One\n```sh\n# comment\n```\n<a id="inside"></a>\nText.\n### Detail\n'
     sections = markdown_by_anchor(f'# Title\n<a id="before"></a>\n\n{section}## Two\n')
     assert sections["one"] == sections["before"] == sections["inside"] == section
+
+
+def test_the_upgrade_steps_are_installed() -> None:
+    assert "## From 0.9.0\n" in docs("upgrading")
 
 
 def test_a_search_without_a_result_says_so() -> None:
@@ -132,17 +136,17 @@ def test_the_answer_to_a_common_question_is_among_the_first_three(question: str,
 @pytest.mark.parametrize(
     ("question", "answer"),
     [
-        ("What is a sweep?", "questions#what-is-a-sweep"),
-        ("Where are my server's logs?", "questions#where-are-my-servers-logs"),
-        ('What is a "place"?', "questions#what-is-a-place"),
-        ("Accept a known failure?", "questions#how-do-i-accept-a-known-failure"),
-        ("Attach a debugger?", "questions#how-do-i-attach-a-debugger"),
-        ("Use the GitHub action?", "questions#how-do-i-use-the-github-action"),
-        ("Delete old runs?", "questions#how-do-i-delete-old-runs"),
+        ("What is a sweep?", "reference/nemeses#sweep"),
+        ("Where are my server's logs?", "explain#the-timeline"),
+        ('What is a "place"?', "concepts#glossary"),
+        ("Accept a known failure?", "gate#known-violations"),
+        ("Attach a debugger?", "explain#replay"),
+        ("Use the GitHub action?", "gate#the-github-action"),
+        ("Delete old runs?", "explain#remove-old-runs"),
     ],
     ids=["sweep", "logs", "place", "baseline", "debugger", "action", "clean"],
 )
-def test_a_short_answer_comes_first(question: str, answer: str) -> None:
+def test_the_answer_comes_first(question: str, answer: str) -> None:
     assert docs("--search", question).endswith(f"To read the first: splitbrain docs {answer}\n")
 
 
