@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain import Verdict
+from splitbrain import Type, Verdict
 from tests.harness.impact.overload.loaded import EXAMPLES, fault, run
 from tests.support.supervised import needs_namespaces
 from tests.support.tiers import needs
@@ -62,6 +62,18 @@ def test_the_failure_is_explained(name: str, tmp_path: Path) -> None:
 def test_the_repair_passes(name: str, tmp_path: Path) -> None:
     [claim] = run(tmp_path, **plan(name, f":variant={CASES[name][3]}")).claims
     assert claim.verdict is Verdict.PASS, claim.why
+
+
+@pytest.mark.long
+def test_replicas_serve_more_than_one_database_and_shards_the_most(tmp_path: Path) -> None:
+    def served(layout: str) -> int:
+        target = f"{EXAMPLES / 'scaling.yaml'}:variant={layout}"
+        load = {"workload": {"name": "read-write", "rate": 1000}, "time": 10}
+        history = run(tmp_path, target=target, expect=[{"availability": {"min": 0.99}}], **load).history
+        assert history
+        return sum(op.type is Type.OK for op in history)
+
+    assert served("single") < served("replicas") < served("shards")
 
 
 def test_an_overload_repeats_exactly(tmp_path: Path) -> None:
