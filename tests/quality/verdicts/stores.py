@@ -26,6 +26,7 @@ TOO_MANY, READ_ONLY = "too many requests", "read-only for maintenance"
 
 _HEALTHY_REQUESTS = 20
 _FORWARDING_S = 0.1
+_TICK_S = 0.02
 _BUSY_S = 0.9
 """The time after a write during which a node is busy. It ends before the final reads."""
 
@@ -34,7 +35,8 @@ class Store(Node):
     """The first node has the data, and the others forward requests to it.
 
     A defect has its `effect` on the requests within its `extent`, from its `beginning` or the age `began_s`, for
-    `lasts_s`. Apart from that, nodes refuse the requests that their `roles` leave to others, with `role_code`.
+    `lasts_s`. The beginning `pause` is the end of the node's first pause.
+    Apart from that, nodes refuse the requests that their `roles` leave to others, with `role_code`.
 
     Each node admits `quota` requests in each `window_s`. It refuses updates between the two ages of `read_only_s`,
     and answers no client between those of `stalled_s`. The last node refuses all clients between those of `loading_s`.
@@ -76,6 +78,15 @@ class Store(Node):
 
     async def start(self) -> None:
         self.spawn(self._send_heartbeat())
+        if self._beginning == "pause":
+            self.spawn(self._begin_after_pause())
+
+    async def _begin_after_pause(self) -> None:
+        while self._began_s is None:
+            due_s = self._age_s() + _TICK_S
+            await asyncio.sleep(_TICK_S)
+            if self._age_s() > due_s + _TICK_S:
+                self._began_s = self._age_s()
 
     async def _send_heartbeat(self) -> None:
         """Gives the partition something to drop, even if no request is forwarded."""

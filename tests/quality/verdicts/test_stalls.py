@@ -259,7 +259,7 @@ def stall_after_load(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.usefixtures("stall_after_load")
 @pytest.mark.parametrize(("lasts_s", "fails"), [(1e6, True), (22, False)])
 def test_the_probes_make_up_for_a_stall(tmp_path: Path, lasts_s: float, fails: bool) -> None:
-    store = {"effect": "refuses", "extent": "writes", "began_s": 2.6, "lasts_s": lasts_s}
+    store = {"effect": "refuses", "extent": "writes", "beginning": "fault", "lasts_s": lasts_s}
     [claim] = judged_store(tmp_path, "read-write", store, expect=[{"works-again": {"within": "15s"}}], patience=1)
     assert (claim.verdict is Verdict.FAIL) is fails, claim.why
 

@@ -18,7 +18,7 @@ from tests.support.histories import FAIL, INFO, OK, Script
 NODES = ["n1", "n2", "n3"]
 SOLD_OUT = {"type": "refused", "status": 409, "text": "sold out"}
 WORKS_AGAIN = {"works-again": {"within": "1s"}}
-FAULT = [{"at": 2.5, "lasts": 0.1, "pause": {"targets": ["n3"]}}]
+FAULT = [{"at": 2.5, "lasts": 0.1, "pause": {"targets": NODES}}]
 
 
 def verdicts(folder: Path, workload: str, store: dict[str, Any], expect: list[Any], **options: Any) -> dict[str, Any]:
@@ -56,7 +56,8 @@ def test_a_true_refusal_is_service(tmp_path: Path, workload: str, f: str, option
     ids=["checkout", "shop", "bank"],
 )
 def test_a_system_that_only_pretends_fails(tmp_path: Path, workload: str, options: Any, effect: str) -> None:
-    store = {"terse": NODES if effect == "declines" else [], "effect": effect, "extent": "writes", "began_s": 2.6}
+    terse = NODES if effect == "declines" else []
+    store = {"terse": terse, "effect": effect, "extent": "writes", "beginning": "pause"}
     [(verdict, why)] = verdicts(tmp_path, workload, store, [WORKS_AGAIN], **options).values()
     assert verdict is Verdict.FAIL and ("no node served" in why or "3 nodes before, 0 now" in why)
 
