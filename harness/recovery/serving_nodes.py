@@ -252,21 +252,26 @@ class Counting:
         self.probed_keys = 0
 
     async def has_recovered(self, ask: Ask) -> bool:
-        """Begins with one key alone, so that a system that is still down is not sent the others."""
+        """Begins with one key alone, so that a system that is still down is not sent the others.
+
+        A rate limit may delay each key anew, so later keys are left out once the earlier ones have needed two waits.
+        """
         if not self._nodes:
             return True
         first, *others = self._first_nodes().items()
-        whole = Wait.from_now(self._journal, 2 * self._allowed_s)  # a rate limit may delay each key anew
+        waited_s = 0.0
         for nodes_of in (dict([first]), dict(others)):
             for key, exchanges in (await self._prober.survey(ask, nodes_of)).items():
                 tally = _Tally(key, self._log)
                 tally.add(await self._without_excuse(ask, key, nodes_of[key], exchanges))
                 is_settled = len(nodes_of[key]) < len(self._nodes) and exchanges and tally.first_failure_ns is None
                 if not is_settled and self._is_short(tally):
-                    if whole.left_s <= 0:
+                    if waited_s >= 2 * self._allowed_s:
                         continue
+                    began_ns = self._journal.now()
                     if not await self._repeat(ask, tally):
                         return False
+                    waited_s += (self._journal.now() - began_ns) / 1e9
                 self.probed_keys += 1
         return True
 
