@@ -88,7 +88,8 @@ def test_a_refused_commit_loses_no_messages(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "refuses")
     assert outcome.verdict.value == "pass", outcome.claims
     assert outcome.stats["by_f"]["commit"]["fail"] > 0
-    assert not [note for note in outcome.notes if "namespaces are unavailable" not in note]
+    [note] = [note for note in outcome.notes if "namespaces are unavailable" not in note]
+    assert "code 11" in note, "a pass quotes the refusals"
 
 
 @pytest.mark.system

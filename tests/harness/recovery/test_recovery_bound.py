@@ -146,7 +146,7 @@ def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
     outcome = run(tmp_path, "hangs on 3", 3600, workload=MANY_KEYS, time=4, recovery=15, patience=15)
     checked = claim(outcome, "works-again")
     assert checked.verdict is expected
-    assert all(one.message.startswith("add of key 3: 2 nodes before, 1 now") for one in checked.anomalies[-1:])
+    assert expected is Verdict.PASS or checked.why.startswith("add of key 3: 2 nodes before, 1 now")
 
 
 @pytest.mark.system
