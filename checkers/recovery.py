@@ -1,7 +1,8 @@
 """Recovery: after each fault is healed, every node answers again.
 
-Recovery time starts when a fault's `stop` operation completes. It ends when every node with clients has answered a
-request that was sent after the heal. This time includes any delay before a client sends its next request, because a
+Recovery time starts when a fault's `stop` operation completes. That operation waits until a restarted program listens,
+so the program's own start is added, if the cluster has measured it. The time ends when every node with clients has
+answered a request that was sent after the heal. It includes any delay before a client sends its next request, because a
 user would experience that delay too. Overlapping faults are treated as one fault that lasts until all of them are
 healed, but a mild fault, such as a wrong clock, does not interrupt a measurement.
 
@@ -90,7 +91,7 @@ class Recovery(CountsTrueRefusals):
         faults = [span for span in fault_spans(history) if span.status is not Status.SKIPPED]
         every = self._answers(history)
         answers = every.of(self.of) if self.of else every
-        answered = self._first_answers(history, regular_answers(history, every), faults)
+        answered = self._first_answers(history, regular_answers(history, every), list(map(_until_launch, faults)))
         result = answered if self.share is None else self._with_share(history, answers, faults, answered, self.share)
         collapse = self._collapse(history, answers, faults)
         return result if collapse is None else _with_collapse(result, collapse)
@@ -167,6 +168,15 @@ class Recovery(CountsTrueRefusals):
         limit = "" if self.within_s is None else f"; required: within {self.within_s:g} s"
         message = f"after {', '.join(heal.stretch.faults)} was healed, node {heal.node} {answered}{limit}"
         return Anomaly(NO_RECOVERY, message, heal.ops, details=heal.to_json())
+
+
+def _until_launch(fault: FaultSpan) -> FaultSpan:
+    """Returns a fault that counts as healed when its programs were launched, and not when they began to listen."""
+    if fault.healed_at_ns is None:
+        return fault
+    starts_ms = (evidence.measured.get("start_ms") for evidence in fault.nodes.values())
+    start_ms = max((ms for ms in starts_ms if isinstance(ms, int | float)), default=0)
+    return replace(fault, healed_at_ns=max(fault.healed_at_ns - round(start_ms * 1e6), fault.end_ns))
 
 
 def _with_collapse(result: Result, collapse: Collapse) -> Result:

@@ -15,7 +15,7 @@ from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Operation, Type
 from tests.checkers.closed_load import load
-from tests.support.histories import FAIL, INFO, Script, ns, skipped
+from tests.support.histories import FAIL, INFO, Script, applied, ns, skipped
 
 NODES = ["n1", "n2", "n3"]
 
@@ -235,3 +235,10 @@ def test_a_long_timeout_does_not_hide_writes_that_hang_for_good(timeout: float, 
     script = Script().fault("kill-1", 1, 1.5, ["n3"]).fault("kill-2", 4, 6, ["n3"])
     load(script, lambda asked: asked.at >= 4 and (asked.node, asked.f) == ("n3", "write"), timeout=timeout, nodes=NODES)
     assert check(script.phase("final", 50).steady(50, 50.1, NODES), of="write").verdict is verdict
+
+
+@pytest.mark.parametrize(("within", "verdict"), [("1s", Verdict.FAIL), ("5s", Verdict.PASS)])
+def test_the_time_until_a_restarted_program_listens_counts(within: str, verdict: Verdict) -> None:
+    script = Script().fault("kill-1", 5, 20, ["n1"], healed={"n1": applied(start_ms=4000)}, took=4).phase("heal", 40)
+    script.steady(0, 9, ["n1"]).steady(9, 24, ["n1"], FAIL).steady(24, 40, ["n1"])
+    assert check(script, within=within).verdict is verdict
