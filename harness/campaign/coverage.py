@@ -148,7 +148,7 @@ def as_open(failure: CampaignFailure) -> str:
 def coverage_rows(found: CampaignDocument) -> Iterator[tuple[str, str]]:
     """Yields a label and a text for each line. A line without a label continues the previous one."""
     coverage, essentials = Coverage.of(found), found.get("essentials", ())
-    done = [essential for essential in essentials if essential["is_done"]]
+    done = [essential for essential in essentials if essential["is_done"] and "claim" not in essential]
     done = [essential for essential in done if essential["family"] not in coverage.failed]
     missing = [essential for essential in essentials if not essential["is_done"]]
     if missing:
@@ -178,6 +178,8 @@ def _untried(found: CampaignDocument, coverage: Coverage, missing: Sequence[str]
     """Yields the widest gaps first. The faults of the line `missing` are not named again."""
     if faults := _without(coverage.untried_faults, missing):
         yield _faults_in_words(faults)
+    if traits := [trait for account in found["experiments"].values() for trait in account.get("untried_traits", ())]:
+        yield f"a load with {joined(traits)}"
     if coverage.untried_claims:
         yield f"every fault for these claims: {_claims_in_words(found, coverage.untried_claims)}"
     points = [counts for account in found["experiments"].values() if (counts := account.get("crash_points"))]
@@ -556,6 +558,7 @@ def _account(account: Account, failures: Mapping[Experiment, set[str]]) -> Accou
         "why_untried": dict(Counter(filter(None, (tally.why_untried for tally in tallies.values())))),
         "unaccounted_runs": account.unaccounted_runs,
         "crash_points": crash_points(tallies),
+        "untried_traits": list(account.untried_traits),
         "gaps": gaps(tallies),
         "impossible": [
             {"family": fault.family, "why": fault.why, "schedules": list(fault.schedules)}

@@ -10,7 +10,9 @@ from math import isinf
 from random import Random
 
 from splitbrain.harness.batch.runner import step_through
-from splitbrain.harness.campaign.essentials import checklist, counted_runs, hits_needed, is_done, plans_for_missing
+from splitbrain.harness.campaign.essentials.checklist import checklist
+from splitbrain.harness.campaign.essentials.evidence import counted_runs, hits_needed, is_done
+from splitbrain.harness.campaign.essentials.plans import plans_for_missing
 from splitbrain.harness.campaign.isolation import Survey
 from splitbrain.harness.campaign.recording import record_of_build
 from splitbrain.harness.campaign.results import LAST_FAILURE, earlier_outages
@@ -295,7 +297,7 @@ def _is_current(profile: Profile, settings: str | None, menu: SearchSpace) -> bo
         return settings == _settings(menu)
     ends = (role for dependency in profile.dependencies for role in (dependency.caller, dependency.callee))
     members = (role for group in profile.groups or () for role in group)
-    roles = {*ends, *members, *(profile.syncing or ()), *profile.renaming}
+    roles = {*ends, *members, *profile.writers}
     return menu.system is None or roles <= {node.role for node in menu.system.nodes}
 
 

@@ -36,6 +36,7 @@ from splitbrain.harness.plans import stored
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.running.assessment import warn_once
 from splitbrain.harness.running.outcome import Outcome
+from splitbrain.harness.search import load_traits
 from splitbrain.harness.search.effects import Aims, Effects
 from splitbrain.harness.search.experiments import USUAL_LOAD, Attempt
 from splitbrain.harness.search.measuring import Intent
@@ -90,6 +91,7 @@ def summary(plan: Plan, found: JudgedRun, runs_root: Path, name: str = "") -> Ru
         doubt=_shortened(_reason(outages or promised, Verdict.INCONCLUSIVE)),
         is_outage=bool(outages),
         has_own_faults=bool(found.test_faults),
+        traits=load_traits.of_plan(plan),
     )
 
 

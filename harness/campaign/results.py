@@ -17,7 +17,7 @@ from splitbrain.harness.basics.json_types import VerdictName
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.evidence import bound_in_words, rate_bound
 from splitbrain.harness.batch.failure_identity import OUTAGES, KnownFailure, fingerprint
-from splitbrain.harness.campaign import essentials, situations
+from splitbrain.harness.campaign import situations
 from splitbrain.harness.campaign.coverage import (
     excused_exits,
     experiments,
@@ -26,7 +26,7 @@ from splitbrain.harness.campaign.coverage import (
     untried_faults,
     with_own_options,
 )
-from splitbrain.harness.campaign.essentials import counted_runs
+from splitbrain.harness.campaign.essentials.evidence import are_essentials_done, counted_runs, essential_documents
 from splitbrain.harness.campaign.isolation import isolation_table, system_of
 from splitbrain.harness.campaign.obstacles import first_mistake, undisturbed, uninjected
 from splitbrain.harness.campaign.recording import latest_changes, log_notes, never_hit, record_of_build
@@ -433,7 +433,7 @@ def document(
         "situations": situations.situation_table(build),
     }
     if record.is_test(call):
-        answer["essentials"] = essentials.essential_documents(record, call)
+        answer["essentials"] = essential_documents(record, call)
     if changes := latest_changes(record, call):
         answer["changes"] = changes
     if mistake := first_mistake(here):
@@ -456,7 +456,7 @@ def _with_state(finding: Finding, record: Record, call: int, of_build: Collectio
 def verdict_of(record: Record, call: int) -> Verdict:
     """Returns the verdict of one invocation of the command, for every output."""
     worst = _verdict_of_campaign(record, call)
-    if worst is Verdict.PASS and (any(doubtful_runs(record, call)) or not essentials.are_essentials_done(record, call)):
+    if worst is Verdict.PASS and (any(doubtful_runs(record, call)) or not are_essentials_done(record, call)):
         worst = Verdict.INCONCLUSIVE
     return Verdict.worst([worst, _stopped(record, call) or worst])
 

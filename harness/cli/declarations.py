@@ -86,9 +86,10 @@ def test(target: str, **given: Any) -> int:
     targets`. The loads and faults follow from what the first runs show of the system.
 
     A pass needs the essentials that apply to the system: concurrent writes, a kill and a SIGTERM of each busy role,
-    power losses, lost replies and a partition. Their runs come on top of --seeds. The same command then goes on with
-    what is untried. A failure is reduced by replays, in further time of its own. After your fix, the same command says
-    whether the failure is gone. `splitbrain campaign` has the same options, with defaults for longer jobs.
+    crashes within writes, lost messages, a partition, large values, and each claim that you have stated. Their runs
+    come on top of --seeds. The same command then goes on with what is untried. A failure is reduced by replays, in
+    further time of its own. After your fix, the same command says whether the failure is gone. `splitbrain campaign`
+    has the same options, with defaults for longer jobs.
 
     The exit code is 0 if no claim was violated, 1 if one was, and 3 if too little was tested.
     """

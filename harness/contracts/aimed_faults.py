@@ -584,6 +584,9 @@ _SURVIVORS = {
 
 OF_POWER_LOSS = tuple(_SURVIVORS)
 
+WHOLE = ("nothing", "everything")
+"""The outcomes that leave no part of a change behind."""
+
 SEPARATING = ("names", "removals", "data")
 """The outcomes in which only the names survive, or only the data."""
 

@@ -97,6 +97,8 @@ class AccountDocument(TypedDict):
     """The runs that did not record their experiments, and are not counted."""
     crash_points: CrashPoints | None
     """Null if no sweep has seen a point."""
+    untried_traits: NotRequired[list[str]]
+    """What the clients could send, but no run has had: `large values` and `deletions`."""
     gaps: list[GapDocument]
     impossible: list[ImpossibleFault]
     each: list[ExperimentDocument]
@@ -374,6 +376,8 @@ class EssentialDocument(TypedDict):
     """Its fault, or empty if it has none."""
     role: str
     """The role that the fault must affect, or empty for any."""
+    claim: NotRequired[str]
+    """The stated claim that the run must judge, if the item is about one."""
     is_done: bool
     obstacle: str
     """The reason why the call has given up on it. Empty if it is done, or if a limit has ended the call first."""

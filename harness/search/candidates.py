@@ -14,6 +14,7 @@ from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.history.events import DEFAULT_CLAIMS
 from splitbrain.harness.history.faults import covers
 from splitbrain.harness.plans.plan import Plan, PluginSpec
+from splitbrain.harness.search import load_traits
 from splitbrain.harness.search.catalogue import catalogue, is_single_server, main_schedules
 from splitbrain.harness.search.costs import cost_s
 from splitbrain.harness.search.drafts import Draft, drafts
@@ -253,18 +254,22 @@ class Tally:
 class Account:
     """The experiments of one target, over all invocations of a campaign.
 
-    `unaccounted_runs` is the number of runs that did not record their experiments.
+    `unaccounted_runs` is the number of runs that did not record their experiments. `untried_traits` are those of a
+    load (`load_traits`) that no run with a verdict has had.
     """
 
     target: str
     experiments: dict[Experiment, Tally] = field(default_factory=dict)
     impossible: tuple[Impossible, ...] = ()
     unaccounted_runs: int = 0
+    untried_traits: tuple[str, ...] = ()
 
     def add(self, run: Run) -> None:
         """Counts a run of this target. Without a fault, one that only measures counts just where it failed."""
         if run.attempt is None and not (run.is_measuring or run.schedule):
             self.unaccounted_runs += 1
+        if run.verdict in (Verdict.PASS, Verdict.FAIL):
+            self.untried_traits = tuple(trait for trait in self.untried_traits if trait not in run.traits)
         for experiment, outcome in outcomes(run):
             if not (run.searches or run.attempt is None or outcome is Outcome.FAILED):
                 continue
@@ -283,7 +288,7 @@ def accounts(record: Record) -> dict[str, Account]:
     by_target = {}
     for target, scope in record.scopes.items():
         untried = {experiment: Tally() for planned in scope.planned for experiment in planned.experiments}
-        by_target[target] = Account(target, untried, scope.impossible)
+        by_target[target] = Account(target, untried, scope.impossible, untried_traits=scope.traits)
     for run in record.runs:
         by_target.setdefault(run.target, Account(run.target)).add(run)
     return by_target
@@ -353,7 +358,10 @@ def scope_of(candidates: Candidates) -> Scope:
         Planned.of(disturbance, claims={workload: tuple(ids) for workload, ids in by_workload.items()})
         for disturbance, by_workload in claims.items()
     )
-    return Scope(target=candidates.space.target.name, planned=planned, impossible=tuple(_impossible(candidates)))
+    space, impossible = candidates.space, tuple(_impossible(candidates))
+    return Scope(
+        target=space.target.name, traits=load_traits.expressible(space), planned=planned, impossible=impossible
+    )
 
 
 def _meant(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Claim]]:

@@ -334,7 +334,7 @@ def plan_fields(
     clients = random.choice(CROWDS if is_crowded else load.clients or CLIENTS)
     if load.churns and draft.workload in REGISTERS:
         keys = _CHURNED_LARGE_KEYS if size > in_bytes(PADDED_MAX) else _CHURNED_KEYS
-        options, clients = {"mix": _churning_mix(space, draft), "keys": keys}, CLIENTS[0]
+        options, clients = {"mix": _churning_mix(space, draft), "keys": load.keys_max or keys}, CLIENTS[0]
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
         "concurrency": max(clients, len(space.system_with(draft.nodes).serving)),

@@ -247,10 +247,14 @@ class Impossible(_Stored):  # type: ignore[explicit-any]
 
 
 class Scope(_Stored):  # type: ignore[explicit-any]
-    """Everything that the search of one target can try, and what it cannot. `line` counts the lines of one scope."""
+    """Everything that the search of one target can try, and what it cannot. `line` counts the lines of one scope.
+
+    `traits` are those that its loads may have (`load_traits`).
+    """
 
     target: _Text
     line: _Count = 0
+    traits: tuple[_Name, ...] = ()
     planned: tuple[Planned, ...] = ()
     impossible: tuple[Impossible, ...] = ()
 
@@ -258,7 +262,8 @@ class Scope(_Stored):  # type: ignore[explicit-any]
         """Splits the scope into parts that each fit on a line of the record."""
         for line, start in enumerate(range(0, max(len(self.planned), 1), _ENTRIES_PER_LINE)):
             planned = self.planned[start : start + _ENTRIES_PER_LINE]
-            yield Scope(target=self.target, line=line, planned=planned, impossible=() if line else self.impossible)
+            base = Scope(target=self.target) if line else self
+            yield base.model_copy(update={"line": line, "planned": planned})
 
     @classmethod
     def joined(cls, lines: Sequence[Scope]) -> Scope:

@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.contracts.workload import LOST_WRITES, traits_of
 from splitbrain.harness.history.events import RACING
 from splitbrain.harness.plans.plan import BEFORE_SETUP, Plan, PluginSpec
+from splitbrain.harness.search.candidates import claimed_families
 from splitbrain.harness.search.catalogue import NOISE_OF_RACES, catalogue
 from splitbrain.harness.search.costs import MEASURING_MAX, as_burst, cost_s
 from splitbrain.harness.search.drafts import (
@@ -46,6 +47,7 @@ from splitbrain.harness.search.scripts import (
     groups_of,
     probe,
     rehearsal_of,
+    total_power_losses,
 )
 from splitbrain.harness.search.space import SearchSpace, by_sight_of_losses, script_fits
 from splitbrain.harness.search.sweeps import CRASH_POINTS, SWEEP, is_store
@@ -181,6 +183,14 @@ def first_start(space: SearchSpace, profile: Profile) -> FirstPlan | None:
     return first if first and first.plan.script else None
 
 
+def total_loss_plan(space: SearchSpace, seed: int) -> Plan | None:
+    """Returns a short run whose power loss discards all unsynced data, if the cluster's usual one may keep it all."""
+    if not (space.runs_programs and "power" in claimed_families(space)):
+        return None
+    plans = (first_plan_of(space, Profile(first_seed=seed), schedule) for schedule in total_power_losses())
+    return next((first.plan for first in plans if first), None)
+
+
 def failover_plan(space: SearchSpace, profile: Profile) -> FirstPlan | None:
     """Returns the run that measures the failover, unless the user has chosen the timing or excluded its faults.
 
@@ -244,8 +254,8 @@ def _under_usual_conditions(
 # A system of programs begins with a rehearsal: a few requests, a kill and a restart. It shows a mistake in the target
 # file, and what a request costs, so that every later load can be sized.
 #
-# The other runs together cost at most `MEASURING_MAX`, apart from the one that measures the failover, on which many
-# plans depend. The search later makes up for a run that did not fit.
+# The other runs together cost at most `MEASURING_MAX`, apart from those that measure the failover and the largest
+# value, on which many plans depend. The search later makes up for a run that did not fit.
 
 
 class Step(StrEnum):
@@ -359,7 +369,7 @@ class _FirstRuns:
 
     def _with_large_values(self) -> _Runs:
         space = self._space
-        if not space.runs_programs or groups_of(space, self._profile):
+        if not space.runs_programs:
             return
         workloads = [workload for workload in self._workloads if workload in space.large_values]
         large, refused = yield from self._tried_out(workloads, LARGE_VALUES[-1])
@@ -370,11 +380,14 @@ class _FirstRuns:
     def _tried_out(
         self, workloads: Sequence[str], size: str
     ) -> Generator[Batch, Sequence[Readings | None], tuple[tuple[str, ...], tuple[str, ...]]]:
-        """Yields trials with values of a size. Returns the workloads that worked, and the others that were tried."""
-        trials = [with_large_values(self._space, name, self._known.first_seed, size) for name in workloads]
-        plans = [first.plan for _, first in self._affordable((Step.LARGE_VALUES, trial) for trial in trials)]
-        if not plans:
+        """Yields trials with values of a size. Returns the workloads that worked, and the others that were tried.
+
+        The first workload gets its trial whatever that costs. Without one, no run would ever have such values.
+        """
+        if not (workloads and Step.LARGE_VALUES in self._steps):
             return (), ()
+        first, *others = (with_large_values(self._space, name, self._known.first_seed, size) for name in workloads)
+        plans = [first.plan, *(trial.plan for _, trial in self._affordable((None, other) for other in others))]
         seen = yield Batch(
             [with_reused_disks(self._space, self._profile, plan) for plan in plans], is_trial=True, known=self._profile
         )

@@ -53,8 +53,8 @@ _GUESSED_RESTART_S_MAX = 10
 
 _SERVED = "after the loss of a node, the first write succeeds within"
 
-_SHOWN_BY_FAULTS = ("failover_s", "failover_ending", "no_failover", "restart_s", "timers_s", "syncing", "renaming")
-_SHOWN_LATER = (*_SHOWN_BY_FAULTS, "admitted_clients", "drain_rate")
+_SHOWN_BY_FAULTS = ("failover_s", "failover_ending", "no_failover", "restart_s", "timers_s")
+_SHOWN_LATER = (*_SHOWN_BY_FAULTS, "syncing", "renaming", "writing", "admitted_clients", "drain_rate")
 
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
@@ -96,6 +96,8 @@ class Profile(_Stored):
         groups: The roles of each replicated group, or None if the connections were not observed.
         syncing: The roles that sync files, or None if the disks were not observed.
         renaming: The roles that rename files.
+        writing: The roles that change files in any way while they serve.
+        called_member: The member of a group that the application calls most, if the target reports no primary.
         timers_s: The fixed timeouts and timers that the members of a group use.
         latency_s: The time within which 95 % of the operations complete.
         admitted_clients: The clients that one node answers at a time, if it was seen to shut others out.
@@ -122,6 +124,8 @@ class Profile(_Stored):
     groups: Annotated[tuple[_Names, ...], Field(max_length=_ITEMS_MAX)] | None = None
     syncing: _Names | None = None
     renaming: _Names = ()
+    writing: _Names = ()
+    called_member: _Name = ""
     timers_s: tuple[_Seconds, ...] = Field(default=(), max_length=_ITEMS_MAX)
     latency_s: _Seconds | None = None
     admitted_clients: int | None = Field(default=None, ge=1)
@@ -156,6 +160,11 @@ class Profile(_Stored):
         served_rate = max(filter(None, (self.served_rate, later.served_rate)), default=None)
         dependencies = tuple(map(with_timeout, self.dependencies))
         return self.model_copy(update={**lacking, "served_rate": served_rate, "dependencies": dependencies})
+
+    @property
+    def writers(self) -> set[str]:
+        """The roles that were seen to change files. A crash can interrupt them within a write."""
+        return {*(self.syncing or ()), *self.renaming, *self.writing}
 
     @property
     def has_elections(self) -> bool:
@@ -208,6 +217,8 @@ class Profile(_Stored):
             lines.append(f"timeouts and timers between peers: {', '.join(map(format_duration, self.timers_s))}")
         if self.syncing is not None:
             lines.append(f"files are synced by {_roles(self.syncing)}, and renamed by {_roles(self.renaming)}")
+        if never_syncing := tuple(role for role in self.writing if role not in (self.syncing or ())):
+            lines.append(f"files are changed, but never synced, by {_roles(never_syncing)}")
         durations = {
             "95 % of the operations take at most": self.latency_s,
             "a failover takes" if self.failover_ending in (None, Ending.FAILOVER) else _SERVED: self.failover_s,

@@ -273,7 +273,7 @@ def _first_write_ns(answers: Answers, since_ns: int) -> int | None:
     return min((answers.completed_ns[row] for row in writes if answers.outcome[row] == Type.OK), default=None)
 
 
-def _failover(readings: Sequence[Readings]) -> dict[str, object]:
+def _failover(readings: Sequence[Readings], called_member: str) -> dict[str, object]:
     """Returns the fields of the profile that describe the failover."""
     run = next((run for run in readings if run.failover_wait), None)
     if run is None or (wait := run.failover_wait) is None:
@@ -286,6 +286,9 @@ def _failover(readings: Sequence[Readings]) -> dict[str, object]:
         subject = "the primary never changed" if run.knows_primary else "no other node served writes"
         sentence = f"{subject} during a {fault} of {time}, so no failover was tested; {wait.problem[:500] or remedy}"
         return {"failover_ending": ending, "no_failover": sentence}
+    if ending is Ending.SERVED and called_member:
+        sentence = f"writes were still served during a {fault} of {called_member}, so no failover was tested"
+        return {"failover_s": _rounded(wait.seconds), "failover_ending": ending, "no_failover": sentence}
     unconfirmed = f"writes resumed {time} after a {fault}, but the target reports no primary that could confirm one"
     unseen = f"no failover was seen: {unconfirmed}; set or correct `leader`"
     return {
@@ -307,6 +310,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             links[role[link["caller"]], role[link["callee"]]].append(link)
     groups = _groups(system, links) if readings[0].links is not None else None
     group_of = {member: group for group in groups or () for member in group}
+    called_member = _called_member(readings[0], group_of)
     busy_links = {link for one in readings for link in one.busy_links}
     dependencies = [_dependency(*pair, links[pair], busy_links) for pair in sorted(links)]
     between_peers = [one for one in dependencies if one.callee in group_of.get(one.caller, ())]
@@ -331,7 +335,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
     return Profile.model_validate(
         {
             **durations_s,
-            **_failover(readings),
+            **_failover(readings, called_member),
             "first_seed": first_seed,
             "services": services_of(system, has_clients=any(run.has_clients for run in readings))[:_ITEMS_MAX],
             "commands": readings[0].commands[:_ITEMS_MAX],
@@ -341,6 +345,8 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "groups": groups,
             "syncing": roles_that("syncs") if readings[0].disks else None,
             "renaming": roles_that("renames"),
+            "writing": roles_that("changes"),
+            "called_member": called_member,
             "reads_wall_clock": any(run.reads_wall_clock for run in readings),
             "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
             "run_cost_s": _rounded(readings[0].wall_s),
@@ -373,6 +379,21 @@ def _start_calls(run: Readings, grouped: Collection[str]) -> int:
         if link["caller"] in starting:
             calls[link["caller"]] += link.get("calls", 0)
     return min(max(calls.values(), default=0), round(run.durations_s.get("start_s", 0) / _USUAL_ROUND_TRIP_S))
+
+
+def _called_member(run: Readings, grouped: Collection[str]) -> str:
+    """Returns the member of a group that gets the most calls from outside any group. It takes the writes.
+
+    Returns "" if the clients call a group themselves, or if the target reports its primary.
+    """
+    members = {node.name for node in run.system.nodes if node.role in grouped}
+    if run.knows_primary or not members.isdisjoint(run.system.serving):
+        return ""
+    calls: Counter[str] = Counter()
+    for link in run.links or ():
+        if link["callee"] in members and link["caller"] not in members:
+            calls[link["callee"]] += link.get("calls", 0)
+    return max(+calls, key=calls.__getitem__, default="")
 
 
 def _groups(system: System, links: Collection[tuple[str, str]]) -> list[tuple[str, ...]]:

@@ -41,7 +41,17 @@ from splitbrain.harness.search.recorded_run import RECORD_FILE, Run
 class Essential:
     """Something that must happen to the system in the runs of `splitbrain test` that pass."""
 
-    kind: Literal["first-runs", "contention", "fault", "crash-points", "lost-replies"]
+    kind: Literal[
+        "first-runs",
+        "contention",
+        "fault",
+        "crash-points",
+        "lost-replies",
+        "lost-requests",
+        "load",
+        "claim",
+        "majority",
+    ]
     text: Text
     """The item in words, without its role."""
     family: Text = ""
@@ -55,6 +65,12 @@ class Essential:
     """The reason why the invocation has given up on it, if it has."""
     workload: Text = ""
     """The workload that the run must have, or empty for any."""
+    traits: Items[Text] = ()
+    """The traits that the run's load must have."""
+    outcomes: Items[tuple[Text, Text]] = ()
+    """The crash points, each with the outcome of a power loss, that the run is to repeat."""
+    claim: Text = ""
+    """The ID of the claim that must hold in the run, or empty for any."""
 
     def to_json(self) -> JsonObject:
         return reading.fields_of(self)

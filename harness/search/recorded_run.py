@@ -202,6 +202,8 @@ class Run:
     """The errors that running servers returned outside the faults."""
     is_unconnected: StrictBool = False
     """Whether the run had several nodes, and none of them contacted another."""
+    traits: Items[Text] = ()
+    """What the load had beyond small writes: `large values` and `deletions`."""
 
     @property
     def searches(self) -> bool:

@@ -146,6 +146,11 @@ class Subject:
         """The roles that were seen to sync files."""
         return [role for role in self.profile.syncing or () if role in self.system.roles]
 
+    @property
+    def writers(self) -> list[str]:
+        """The roles that were seen to change files, whether or not they sync them."""
+        return [role for role in self.system.roles if role in self.profile.writers]
+
     def first_or_any[T](self, values: Sequence[T]) -> T:
         """Returns the first value in a schedule's first run, and a random one in later runs."""
         return self.random.choice(values) if self.depth else values[0]
@@ -237,6 +242,20 @@ def early_power_loss(space: SearchSpace, profile: Profile) -> ScriptedSchedule:
         load=Load(rates=(_RATE,), crowds=0),
         conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, synced_setups=0),
     )
+
+
+def total_power_losses() -> list[ScriptedSchedule]:
+    """Returns alternative scripts with a power loss that discards all unsynced data. The first hits every node."""
+    return [
+        ScriptedSchedule(
+            "probe",
+            in_turn([Step(fault("power", loses="all", **victims), _DOWNTIME_S, _OUTAGE, _SERVICE_S)]),
+            about="power",
+            load=Load(rates=(_RATE,), crowds=0, symptom=LOST_WRITES),
+            conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, synced_setups=1),
+        )
+        for victims in ({"targets": "all"}, {})
+    ]
 
 
 def _stalls(subject: Subject) -> list[Step]:
@@ -426,18 +445,24 @@ UNTIL_A_FAILOVER = "until a failover"
 _RATE = 20
 
 
-def failover_probes(space: SearchSpace, profile: Profile) -> list[ScriptedSchedule]:
-    """Returns alternative scripts, the best first. Each takes one primary away until another node has taken over."""
+def at_primary(space: SearchSpace, profile: Profile, family: str) -> PluginSpec:
+    """Returns a fault of the node that takes the writes, also if the clients reach it only through an application."""
     system = space.system_with(USUAL_NODES)
+    if profile.called_member in system.names:
+        return fault(family, targets=[profile.called_member])
     groups = groups_of(space, profile)
     serving = [group for group in groups if not set(system.select(group)).isdisjoint(system.serving)]
-    roles = [role for group in serving or groups for role in group]
+    return within([role for group in serving or groups for role in group], family, targets=ONE_PRIMARY)
+
+
+def failover_probes(space: SearchSpace, profile: Profile) -> list[ScriptedSchedule]:
+    """Returns alternative scripts, the best first. Each takes one primary away until another node has taken over."""
     return [
         ScriptedSchedule(
             "probe",
             [
                 Episode(
-                    within(roles, family, targets=ONE_PRIMARY),
+                    at_primary(space, profile, family),
                     failover_warm_up_s(space),
                     HELD_S,
                     variant=UNTIL_A_FAILOVER,

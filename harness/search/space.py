@@ -26,6 +26,7 @@ from splitbrain.harness.plans.nemeses import ALL, PACKAGES
 from splitbrain.harness.plans.nemesis_options import aimed
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.regions import Regions, layout_of, node_count, with_nodes
+from splitbrain.harness.plans.targets import defining_option
 from splitbrain.harness.search.overload import share_claims
 from splitbrain.harness.search.schedule import AT_RANDOM, Alternatives, Episode, RandomSchedule, ScriptedSchedule
 
@@ -82,6 +83,7 @@ class SearchSpace:
     workload to the options with which its requests race most.
     `deletions` has the workloads whose clients can delete keys. `is_database` is true for a bundled real database, and
     for a target whose client is a protocol. `may_reuse_disks` is true if the target leaves that to a trial.
+    `has_stated_claims` is true if the user has written the claims, instead of leaving them to the target.
     """
 
     target: PluginSpec
@@ -113,6 +115,7 @@ class SearchSpace:
     deletions: Sequence[str] = ()
     is_database: bool = False
     may_reuse_disks: bool = False
+    has_stated_claims: bool = False
 
     @property
     def runs_programs(self) -> bool:
@@ -225,7 +228,13 @@ def menu(
         deletions=target.deletions,
         has_promotion=target.promotion is not None,
         is_database=target.is_database,
+        has_stated_claims=_states_claims(asked),
     )
+
+
+def _states_claims(target: PluginSpec) -> bool:
+    description = defining_option(target.options)
+    return description is not None and bool(target.options[description].get("claims"))
 
 
 def has_capacity(target: Target, nodes: int | None) -> bool:

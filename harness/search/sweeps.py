@@ -11,6 +11,8 @@ from splitbrain.harness.contracts.workload import LOST_WRITES, traits_of
 from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.schedule import (
+    HUNDREDS,
+    PAGES,
     SIZES,
     Conditions,
     Episode,
@@ -20,12 +22,13 @@ from splitbrain.harness.search.schedule import (
     ScriptedSchedule,
     fault,
 )
-from splitbrain.harness.search.scripts import USUAL_NODES, Subject, within
+from splitbrain.harness.search.scripts import USUAL_NODES, Step, Subject, in_turn, within
 from splitbrain.harness.search.space import SearchSpace
 
 # Schedules that disturb each kind of request in each way: between nodes, from clients, and in operator commands.
 
 SWEEP, RARE_REQUESTS, SWEEP_OF_COMMANDS = "sweep", "rare-requests", "sweep-of-commands"
+LOST_REQUESTS = "lost-requests"
 
 _REQUEST_SWEEP_RATE = 20
 """The request rate. The number of hits depends on the time, so a higher rate would only cost more."""
@@ -48,8 +51,8 @@ _CLIENTS = 24
 _RARE_S = 120.0
 """The longest sweep of rare requests. Its hits are limited by their occurrences, so it lasts as long as a run may."""
 
-_LOST_REPLIES_S = 10.0
-"""The duration of a run that only loses replies. A duplicate shows at the first hit of its kind of request."""
+_LOSSES_S = 10.0
+"""The duration of a run that only loses requests or replies. A defect shows at the first hit of its kind of request."""
 
 _KILL_INTERVAL_S = 3.0
 """The mean time between two kills of a sweep, in addition to the time of a restart or a recovery."""
@@ -261,6 +264,18 @@ def _rare_requests(subject: Subject, callers: dict[str, Any]) -> Schedule:
     )
 
 
+def lost_requests(subject: Subject) -> RandomSchedule:
+    """Loses each kind of request between the nodes. A caller may take the error for a success, or never repeat it."""
+    return RandomSchedule(
+        LOST_REQUESTS,
+        [[fault("sweep", interval="300ms", eager=True, behaviours="lose-request")]],
+        time_s=_with_recoveries_s(subject, subject.script_s(_REQUEST_SWEEP_RATE, _LOSSES_S)),
+        about="sweep",
+        load=Load(rates=(_REQUEST_SWEEP_RATE,), crowds=0, patience=1, symptom=LOST_WRITES),
+        conditions=_conditions(subject),
+    )
+
+
 def _lost_replies(subject: Subject, callers: dict[str, Any]) -> Schedule:
     """Loses only replies, so that a retry repeats a request that took effect.
 
@@ -269,7 +284,7 @@ def _lost_replies(subject: Subject, callers: dict[str, Any]) -> Schedule:
     return RandomSchedule(
         "lost-replies",
         [[fault("sweep", interval="300ms", behaviours="lose-reply", **callers)]],
-        time_s=_with_recoveries_s(subject, subject.script_s(_REQUEST_SWEEP_RATE, _LOST_REPLIES_S)),
+        time_s=_with_recoveries_s(subject, subject.script_s(_REQUEST_SWEEP_RATE, _LOSSES_S)),
         load=Load(rates=(_REQUEST_SWEEP_RATE,), crowds=0, patience=1, symptom=LOST_WRITES),
         conditions=_conditions(subject),
     )
@@ -303,9 +318,9 @@ def _sweep_of_crashes(subject: Subject, callers: dict[str, Any]) -> Schedule:
     )
 
 
-# Sweeps of crash points, for simulated programs that were seen to sync or rename files.
+# Sweeps of crash points, for simulated programs that were seen to change files.
 
-CRASH_POINTS = "crash-points"
+CRASH_POINTS, DAMAGED_MAJORITY = "crash-points", "damaged-majority"
 
 _INTERVAL_S_MIN, _LATER_INTERVAL_S_MIN = 0.25, 0.125
 """The least time for each hit, in which a server that restarts at once still completes several writes.
@@ -331,12 +346,18 @@ _UNSYNCED_RUN = 1
 _AFTER_FAILED_CALL = ("250ms", "1500ms")
 """The times until the power loss. After the first, little has been overwritten. The second outlasts a retry's pause."""
 
+_HITS_PER_RESTART = 6
+"""The intervals of a group's sweep between two restarts of all nodes. A majority has then usually had a hit."""
+
+_MAJORITY_RATE = 30
+"""The request rate while a majority is damaged. A higher one would cause compactions, which replace the files."""
+
 _FIRST_RATE_OF_FILLING = 12
 """A short write needs no growth. A run that has lost a large value reads all others many times, which is dear."""
 
 
 def crash_point_schedules(subject: Subject) -> list[Schedule]:
-    if not (subject.space.runs_programs and _writers(subject)):
+    if not (subject.space.runs_programs and subject.writers):
         return []
     claimed = {family for regimes in subject.space.regimes.values() for regime in regimes for family in regime}
     sweeps = []
@@ -358,12 +379,7 @@ def crash_point_schedules(subject: Subject) -> list[Schedule]:
 def is_store(space: SearchSpace, profile: Profile) -> bool:
     """Returns whether a system is a single program that keeps files. Its likeliest bugs need a crash."""
     is_alone = len(space.system_with(USUAL_NODES).nodes) == 1
-    return space.runs_programs and is_alone and bool(profile.syncing or profile.renaming)
-
-
-def _writers(subject: Subject) -> list[str]:
-    """Returns the roles that keep files. A sweep of any other might find no point, and be inconclusive."""
-    return [role for role in subject.system.roles if role in (*subject.stores, *subject.profile.renaming)]
+    return space.runs_programs and is_alone and bool(profile.writers)
 
 
 def _interval_s(subject: Subject) -> float:
@@ -394,6 +410,38 @@ def _leaves_setup_unsynced(subject: Subject) -> bool:
     return is_store(subject.space, subject.profile) and subject.depth == _UNSYNCED_RUN
 
 
+def _restart_of_all(subject: Subject) -> PluginSpec:
+    """Returns a kill of all nodes, after several hits. A replica that was never restarted would repair the others."""
+    interval = format_duration(round(_HITS_PER_RESTART * _interval_s(subject), 3))
+    return fault("kill", targets="all", interval=interval, lasts=format_duration(_DOWNTIME_S))
+
+
+def damaged_majority(subject: Subject, role: str, outcomes: Sequence[tuple[str, str]]) -> ScriptedSchedule:
+    """Repeats outcomes of a power loss, each given with its point, on every member of a group, and then restarts them.
+
+    A member that silently damages its files in a recovery is repaired by the others, unless they have done so too.
+    """
+    members, pause_s = subject.system.roles[role], _interval_s(subject)
+    steps = []
+    for point, outcome in outcomes:
+        trigger = {TRIGGER: {"point": point, "outcome": outcome}}
+        losses = (fault("power", targets=[member], **trigger) for member in members)
+        steps += [Step(loss, _DOWNTIME_S, DAMAGED_MAJORITY, after_s=pause_s) for loss in losses]
+        steps.append(Step(fault("kill", targets=members), _DOWNTIME_S, DAMAGED_MAJORITY, after_s=2 * pause_s))
+    sizes = SIZES[PAGES if subject.profile.large_values else HUNDREDS]
+    load = Load(
+        rates=(_MAJORITY_RATE,),
+        crowds=0,
+        is_impatient=True,
+        symptom=LOST_WRITES,
+        sizes=sizes,
+        writes_only=True,
+        churns=True,
+    )
+    conditions = Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, synced_setups=1)
+    return ScriptedSchedule(DAMAGED_MAJORITY, in_turn(steps), "power", load, conditions)
+
+
 def _schedule(subject: Subject, faults: Sequence[PluginSpec]) -> Schedule:
     """Returns a sweep whose load `open_sweeps` chooses."""
     is_alone = subject.space.is_standalone or not subject.groups
@@ -402,6 +450,7 @@ def _schedule(subject: Subject, faults: Sequence[PluginSpec]) -> Schedule:
     has_commands = subject.profile.commands and subject.depth % 3 and not _leaves_setup_unsynced(subject)
     # Each hit ends a command, so the commands are nearly as frequent.
     commands = [fault("operator", interval=_interval(subject))] if has_commands else []
+    restarts = [_restart_of_all(subject)] if subject.depth and faults[0].name == "power" and not is_alone else []
     # Slow syncs and stalls let threads overlap in new ways, but a fast server reaches more points.
     is_fast = is_alone and subject.depth % 4 != 3
     conditions = Conditions(nodes=(1 if is_alone else USUAL_NODES,), is_harsh=True, is_fast=is_fast)
@@ -410,8 +459,8 @@ def _schedule(subject: Subject, faults: Sequence[PluginSpec]) -> Schedule:
         conditions = replace(conditions, sync_ms=_OVERLAPPING_SYNCS_MS, synced_setups=synced_setups)
     return RandomSchedule(
         CRASH_POINTS,
-        [[part] for part in (*faults, *commands)],
-        roles=[role for role in _writers(subject) if role],
+        [[part] for part in (*restarts, *faults, *commands)],
+        roles=[role for role in subject.writers if role],  # a sweep of any other would find no point
         time_s=_time_s(subject),
         about=faults[0].name,
         load=Load(

@@ -22,7 +22,7 @@
 //! | `directory` | The default working directory of programs, and the default location of their logs. |
 //! | `nodes` | The nodes; see below. |
 //! | `dependencies` | For each `caller` and `callee`: the number of `calls`, the `timeouts_ms` of waits for one reply, the number of such waits that were `unbounded`, the `loop_timeouts_ms` of event loops, the times after which the caller closed a stalled connection (`gave_up_ms`), and `longest_ms`. Durations are listed as `[ms, count]`. |
-//! | `disks` | `{"n1": {"syncs": 12, "renames": 1}}` |
+//! | `disks` | `{"n1": {"syncs": 12, "renames": 1, "changes": 40}}`. `changes` counts the crash points that the node has passed while it served. |
 //! | `programs` | `[{"name": "n1.etcd", "node": "n1", "argv": ["etcd", ...], "env": {"PATH": "/bin"}, "directory": "/x", "log": "/x/log", "at_ms": 0}, ...]`. A bare `argv[0]` is looked up in the program's `PATH`, and a missing `directory` is created. `log` is a path on the host; if it is `null`, the program writes to the supervisor's own output. `"talks": true` marks a Maelstrom program (see below). `user` and `group` are the IDs that the program sees. Default: 1000. |
 //! | `until` | The name of the program whose exit ends the simulation. |
 //! | `limit_ms` | The maximum virtual time. Default: one hour. |

@@ -10,23 +10,25 @@ from typing import Any
 from unittest.mock import ANY
 
 import pytest
+import yaml
 
 from splitbrain.harness.basics.process import Cost
 from splitbrain.harness.batch.budget import Budget
-from splitbrain.harness.campaign import essentials
-from splitbrain.harness.campaign import essentials as campaign_essentials
 from splitbrain.harness.campaign.coverage import one_line
-from splitbrain.harness.campaign.essentials import checklist
+from splitbrain.harness.campaign.essentials.checklist import checklist
+from splitbrain.harness.campaign.essentials.evidence import is_done
+from splitbrain.harness.campaign.essentials.plans import plans_for_missing
 from splitbrain.harness.campaign.phases import do_essentials
 from splitbrain.harness.campaign.progress import CampaignProgress
 from splitbrain.harness.campaign.results import verdict_of
-from splitbrain.harness.plans.plan import PluginSpec
+from splitbrain.harness.plans.plan import Plan, PluginSpec
+from splitbrain.harness.search import load_traits
 from splitbrain.harness.search.chooser import first_claims
 from splitbrain.harness.search.experiments import Attempt, Disturbance, FaultCount, Place, PlaceKind
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import FIRST_RUNS, Call, Essential, Record, Recorder
 from splitbrain.harness.search.recorded_run import Run
-from splitbrain.harness.search.scripts import Subject
+from splitbrain.harness.search.scripts import Subject, at_primary
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
 from tests.harness.campaign.accounts import STEPS, kill, lost, run_with
 from tests.harness.campaign.runs import FAIL, PASS, UNSURE, ran
@@ -68,17 +70,96 @@ def seen(**fields: Any) -> Profile:
 @pytest.mark.system
 def test_the_list_follows_from_what_an_application_does() -> None:
     stops = "concurrent writes; a kill and a SIGTERM of api and db"
-    assert line(shop(), seen()) == f"{stops}; power losses during writes; lost replies"
+    crashes = "a power loss and power losses during writes of db"
+    assert line(shop(), seen()) == f"{stops}; {crashes}; lost replies; lost requests"
+    assert line(shop(), seen(syncing=[], writing=["db"])) == line(shop(), seen()), "it need not sync its files"
     quiet = [{"caller": "api", "callee": "db", "is_quiet": True}]
     assert line(shop(), seen(syncing=[], dependencies=quiet)) == f"{stops}; a power loss of db"
 
 
+def sweep_with(*counts: FaultCount) -> Run:
+    applied = ("power",) if any(count.times for count in counts) else ()
+    return replace(swept(*counts), nemeses=("power",), applied=applied, ops=9)
+
+
 @pytest.mark.parametrize(
-    ("applied", "essential"), [(("power",), "power losses during writes"), ((), "a power loss of db")]
+    ("point", "hits", "is_listed"),
+    [("during-sync wal", 1, True), ("during-sync wal", 0, False), ("after-sync log, in the first start", 9, False)],
 )
-def test_crash_points_that_the_load_never_reaches_are_no_essential(applied: tuple[str, ...], essential: str) -> None:
-    point = Disturbance("power", "at crash points", Place(PlaceKind.CRASH_POINT, "db", name="during-sync wal"))
-    assert essential in line(shop(), seen(), run_with([point], schedule="crash-points", ops=9, applied=applied))
+def test_crash_points_that_the_load_never_reaches_are_no_essential(point: str, hits: int, is_listed: bool) -> None:
+    assert ("during writes" in line(shop(), seen(), sweep_with(at_point(point, hits)))) is is_listed
+
+
+@pytest.mark.system
+def test_the_writes_of_one_role_do_not_count_for_another() -> None:
+    profile = seen(writing=["api"])
+    run = sweep_with(at_point("after-sync log", 20), at_point("after-write x", 0, "api"))
+    sweeps = [essential for essential in checklist(shop(), profile, [run]) if essential.kind == "crash-points"]
+    [missing] = [essential for essential in sweeps if not is_done(essential, [run])]
+    [first] = plans_for_missing(Subject(shop(), profile, 0, Random(1)), [missing], [run])
+    assert missing.role == "api" and first.plan.nemeses[0].options["roles"] == ["api"]
+
+
+@cache
+def server(**fields: Any) -> SearchSpace:
+    with TemporaryDirectory() as folder:
+        settings = {name: yaml.safe_load(text) for name, text in fields.items()}
+        return menu(described(Path(folder), **SERVER, **settings).target, Bounds())
+
+
+def alone(**fields: Any) -> Profile:
+    return Profile.model_validate({"services": [{"role": "", "nodes": 1}], "syncing": [], **fields})
+
+
+def plan_for(space: SearchSpace, profile: Profile, kind: str, *runs: Run) -> Plan:
+    wanted = [essential for essential in checklist(space, profile, runs) if essential.kind == kind]
+    [first] = plans_for_missing(Subject(space, profile, 0, Random(1)), wanted, runs)
+    return first.plan
+
+
+@pytest.mark.system
+def test_a_claim_that_covers_no_power_loss_gets_kills_within_writes() -> None:
+    space = server(count="1", claims="[{expect: linearizable, nemeses: [kill, pause]}]")
+    [sweep] = plan_for(space, alone(writing=[""]), "crash-points").nemeses
+    assert (sweep.name, sweep.options["trigger"]["point"]) == ("kill", "any")
+
+
+@pytest.mark.system
+def test_a_stated_claim_about_time_needs_a_fault_that_outlasts_its_grace_period() -> None:
+    space = server(count="1", claims="[linearizable, {expect: {availability: {min: 0.9, after: 30s}}}]")
+    [_, timed] = [essential for essential in checklist(space, alone(), ()) if essential.claim]
+    plan = plan_for(space, alone(), "claim")
+    assert [(entry.family, entry.lasts > 30) for entry in plan.script] == [("kill", True)] and not plan.skip
+    runs = (run_with([kill("")], [claim], workload=timed.workload) for claim in ("linearizable", timed.claim))
+    assert [is_done(timed, [run]) for run in runs] == [False, True]
+
+
+@pytest.mark.system
+def test_a_group_restarts_after_large_values_if_it_accepts_them() -> None:
+    space = server(count="3")
+    [workload] = space.regimes
+    accepting = GROUP.model_copy(update={"large_values": (workload,)})
+    assert "large values" not in line(space, GROUP)
+    plan = plan_for(space, accepting, "load")
+    assert "large values" in load_traits.of_plan(plan) and plan.script[0].options["targets"] == "all"
+    with_small_values = ran(schedule="other-loads", workload=workload)
+    assert "large values" not in line(space, accepting, with_small_values), "the user has set their size"
+
+
+@pytest.mark.system
+def test_a_partial_write_of_one_replica_is_repeated_on_all_before_they_restart() -> None:
+    point = Place(PlaceKind.CRASH_POINT, name="during-sync wal")
+    outcomes = ("nothing", "first-page", "everything")
+    run = sweep_with(*(FaultCount.of(Disturbance.at_point("power", one, point), times=1) for one in outcomes))
+    *losses, restart = plan_for(server(count="3"), GROUP.model_copy(update={"syncing": ("",)}), "majority", run).script
+    assert [(loss.options["targets"], loss.options["trigger"]["outcome"]) for loss in losses] == [
+        ([node], "first-page") for node in restart.options["targets"]
+    ]
+    assert len(losses) == 3
+
+
+def test_a_failover_behind_an_application_takes_away_the_member_that_it_calls() -> None:
+    assert at_primary(shop(), seen(called_member="db"), "partition").options == {"targets": ["db"]}
 
 
 @pytest.mark.system
@@ -98,7 +179,7 @@ def test_nodes_that_never_talk_need_no_partition() -> None:
 
 @pytest.mark.system
 def test_the_list_respects_the_named_faults() -> None:
-    assert line(shop(families=("kill", "pause")), seen()) == "a kill of api and db; pauses"
+    assert line(shop(families=("kill", "pause")), seen()) == "a kill of api and db; kills during writes of db; pauses"
     assert line(shop(families=()), seen()) == "concurrent writes"
 
 
@@ -107,10 +188,10 @@ def test_each_further_workload_that_the_user_has_named_needs_a_race_and_a_crash_
     race, own = [essential for essential in checklist(raft, GROUP, ()) if essential.workload]
     assert race.text == "concurrent writes with the workload register"
     assert own.text == "a power loss with the workload register"
-    [first] = campaign_essentials.plans_for_missing(Subject(raft, GROUP, 0, Random(1)), [own], ())
+    [first] = plans_for_missing(Subject(raft, GROUP, 0, Random(1)), [own], ())
     assert (first.plan.workload.name, first.plan.families) == ("register", ["power"])
     power_loss = Disturbance("power", "short outage", Place())
-    assert [essentials.is_done(own, [run_with([power_loss], workload=name)]) for name in ("set", "register")] == [
+    assert [is_done(own, [run_with([power_loss], workload=name)]) for name in ("set", "register")] == [
         False,
         True,
     ]
@@ -119,20 +200,22 @@ def test_each_further_workload_that_the_user_has_named_needs_a_race_and_a_crash_
 @pytest.mark.system
 def test_the_list_is_open_until_the_first_runs_have_ended() -> None:
     assert FIRST_RUNS in checklist(shop(), seen(pending=["sweep"]), ())
-    assert not essentials.is_done(FIRST_RUNS, [run_with([STEPS])])
+    assert not is_done(FIRST_RUNS, [run_with([STEPS])])
 
 
 @pytest.mark.system
 def test_each_item_has_a_plan_with_its_fault_and_the_stops_share_one() -> None:
     essentials = checklist(shop(), seen(), ())
-    planned = campaign_essentials.plans_for_missing(Subject(shop(), seen(), 0, Random(1)), essentials, ())
-    assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["kill", "restart"]]
+    planned = plans_for_missing(Subject(shop(), seen(), 0, Random(1)), essentials, ())
+    stops = ["kill", "power", "restart"]
+    assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["sweep"], stops]
+    assert [entry.options["loses"] for entry in planned[-1].plan.script if entry.family == "power"] == ["all"]
     assert planned[1].plan.nemeses[0].options["trigger"]["first_start"] is False
     assert planned[-1].plan.extend > 20, "both roles may ignore their SIGTERM for ten seconds"
 
 
-def at_point(name: str, times: int) -> FaultCount:
-    place = Place(PlaceKind.CRASH_POINT, "db", name=name)
+def at_point(name: str, times: int, role: str = "db") -> FaultCount:
+    place = Place(PlaceKind.CRASH_POINT, role, name=name)
     return FaultCount.of(Disturbance.at_point("power", "everything", place), times=times)
 
 
@@ -144,20 +227,19 @@ def swept(*counts: FaultCount) -> Run:
 def test_power_losses_count_only_during_writes_and_until_enough_or_all_points_are_hit() -> None:
     during_writes = Essential("crash-points", "", "power", times=3)
     in_start = at_point("after-sync log, in the first start", 9)
-    assert not essentials.is_done(during_writes, [swept(in_start, at_point("after-sync log", 0))])
-    assert not essentials.is_done(during_writes, [swept(at_point("before-sync log", 2), at_point("after-sync log", 0))])
-    assert essentials.is_done(during_writes, [swept(at_point("before-sync log", 3), at_point("after-sync log", 0))])
-    assert essentials.is_done(during_writes, [swept(at_point("before-sync log", 1))])
-    assert "a power loss of db" in line(shop(), seen(), swept(in_start)), "it only syncs while it starts"
+    assert not is_done(during_writes, [swept(in_start, at_point("after-sync log", 0))])
+    assert not is_done(during_writes, [swept(at_point("before-sync log", 2), at_point("after-sync log", 0))])
+    assert is_done(during_writes, [swept(at_point("before-sync log", 3), at_point("after-sync log", 0))])
+    assert is_done(during_writes, [swept(at_point("before-sync log", 1))])
 
 
 def test_a_fault_counts_only_at_its_place_and_in_a_run_that_passed() -> None:
     without_effect = Attempt(claims=("held",), faults=(FaultCount.of(kill("db"), is_aimed=True),))
     others = [run_with([kill("api")]), run_with([kill("db")], verdict=UNSURE), ran(attempt=without_effect)]
-    assert not essentials.is_done(KILL, [*others, run_with([kill("db")], ["held"], excused=("held",))])
-    assert essentials.is_done(KILL, [run_with([kill("db")])])
+    assert not is_done(KILL, [*others, run_with([kill("db")], ["held"], excused=("held",))])
+    assert is_done(KILL, [run_with([kill("db")])])
     replies = Essential("lost-replies", "", "sweep", variant="lose-reply")
-    assert [essentials.is_done(replies, [run_with([lost(caller, "db", "PUT")])]) for caller in ("clients", "api")] == [
+    assert [is_done(replies, [run_with([lost(caller, "db", "PUT")])]) for caller in ("clients", "api")] == [
         False,
         True,
     ]

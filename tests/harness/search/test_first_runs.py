@@ -148,7 +148,7 @@ def test_a_store_leaves_requests_and_clocks_to_the_search(tmp_path: Path, syncs:
     client = {"command": ["cat"], "workloads": ["read-write"]}
     space = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=["linearizable"])
     system = space.system_with(1)
-    readings = Readings(system, True, 1, disks={system.names[0]: {"syncs": syncs, "renames": 0}})
+    readings = Readings(system, True, 1, disks={system.names[0]: {"syncs": syncs, "renames": 0, "changes": 0}})
     families: set[str] = set()
 
     def execute(batch: Batch) -> list[Readings]:

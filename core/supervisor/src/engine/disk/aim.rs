@@ -67,6 +67,8 @@ pub struct Aiming {
     pub aim: Option<Aim>,
     /// The event that has last paused the node, unless it has lost power since.
     pub met: Option<Moment>,
+    /// The changes of files that the node has made while it served.
+    changes: u64,
     /// Counts how often each event has occurred on each file. Such a pair of an event and a file is called a *site*.
     ///
     /// Digits in file names are ignored, so `1.log` and `2.log` count as one file.
@@ -91,6 +93,10 @@ impl Aiming {
 }
 
 impl Disk {
+    pub fn count_change(&mut self) {
+        self.aiming.changes += 1;
+    }
+
     /// Returns the extra delay of each sync. The delay applies only while a fault waits for its trigger.
     pub fn aimed_delay(&self) -> u64 {
         self.aiming.waiting().map_or(0, |aim| aim.sync_delay)
@@ -120,7 +126,11 @@ impl Engine {
     pub(crate) fn report_disk_events(&self) -> Value {
         let describe = |(node, disk): (&usize, &Disk)| {
             let count = |moment| disk.aiming.visits.get(&moment).map_or(0, |sites| sites.values().sum::<u64>());
-            let counts = json!({"syncs": count(Moment::BeforeSync), "renames": count(Moment::BeforeRename)});
+            let counts = json!({
+                "syncs": count(Moment::BeforeSync),
+                "renames": count(Moment::BeforeRename),
+                "changes": disk.aiming.changes,
+            });
             (self.world.nodes[*node].name.clone(), counts)
         };
         json_object(self.disks.iter().map(describe))

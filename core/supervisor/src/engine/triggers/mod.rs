@@ -278,6 +278,11 @@ impl Engine {
 
     /// Reports an event on a file of a node's disk. Returns `true` if the node is held there.
     pub(crate) fn pass_point(&mut self, node: usize, kind: &str, path: &Path, activity: Activity) -> bool {
+        if self.triggers.starts.get(&node).is_some_and(Starts::is_serving)
+            && let Some(disk) = self.disks.get_mut(&node)
+        {
+            disk.count_change();
+        }
         let Some(disk) = self.disks.get(&node).filter(|_| self.triggers.follows(node)) else { return false };
         let of_power_loss = disk.outcomes(&activity);
         let file = disk.short_name(path);

@@ -46,6 +46,9 @@ impl Starts {
             Stage::Original | Stage::Serving => Some(Phase::Serving),
         }
     }
+    pub fn is_serving(&self) -> bool {
+        self.stage == Stage::Serving
+    }
     pub fn is_listing(&self) -> bool {
         self.stage == Stage::Original && self.points.len() < EVENTS_MAX
     }
