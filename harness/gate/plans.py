@@ -181,6 +181,8 @@ class Purpose(Enum):
     """A variation that measures the rate of a failure which is still there. It decides nothing."""
     CHEAPER = auto()
     """The plan of a known limit, with a shorter or lighter load. Only a violation counts."""
+    TOTAL_LOSS = auto()
+    """A short run whose power loss discards all unsynced data. Only a violation counts."""
     WRITTEN = auto()
     """The claim's plan as it is written. Only these runs are independent samples, which support a confidence."""
     MEASURING = auto()
@@ -203,6 +205,7 @@ _REMARKS = {
     Purpose.REPLAY: "plan of an earlier failure",
     Purpose.VARIATION: "variation of an earlier failure",
     Purpose.CHEAPER: "lighter load",
+    Purpose.TOTAL_LOSS: "loss of all unsynced data",
 }
 
 

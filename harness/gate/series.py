@@ -27,7 +27,7 @@ from splitbrain.harness.search.chooser import Chooser
 from splitbrain.harness.search.costs import cost_s
 from splitbrain.harness.search.drafts import with_values_for_rate
 from splitbrain.harness.search.effects import Effects
-from splitbrain.harness.search.measuring import measuring_runs
+from splitbrain.harness.search.measuring import measuring_runs, total_loss_plan
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.schedule import with_deadline
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
@@ -146,7 +146,8 @@ class Search:
 # The cases that share a plan have one series, with these runs:
 #
 # 1. The plans that failed in earlier gates, as far as they can stand in for other runs (`CaseRuns.stand_ins_max`).
-# 2. The plan as it is written, with all of its faults together. Known limits first get a cheaper form of it.
+# 2. The plan as it is written, with all of its faults together. Known limits first get a cheaper form of it,
+#    and a claim about the power losses of real programs gets one that discards all unsynced data.
 # 3. The measuring runs, and the runs of the search.
 # 4. The written plan with further seeds, if the cases need samples for a confidence, or cannot be searched.
 #
@@ -338,6 +339,8 @@ class ClaimSeries(Series):
         are_known_limits = all(standing.case.expect.negated for standing in self.standings)
         if are_known_limits and self._stated and (cheaper := plans.cheaper_plan(self._stated)):
             yield PlannedRun(Purpose.CHEAPER, first.seed, cheaper)
+        if self._stated and not are_known_limits:
+            yield from _total_loss(self._stated)
         yield first
         if self._stated:
             yield from self._searched(self._stated, seeds)
@@ -389,6 +392,17 @@ class ClaimSeries(Series):
             except StopIteration as end:
                 profile: Profile = end.value
                 return profile
+
+
+def _total_loss(stated: Stated) -> Iterator[PlannedRun]:
+    """Yields the run that precedes those of a claim about power losses. Theirs may happen to keep all unsynced data."""
+    try:
+        chosen = total_loss_plan(space_of(stated), stated.plan.seed)
+    except UsageError:  # `_searched` reports it
+        return
+    if chosen:
+        choice = plans.stored_choices(chosen, stated, measures=True)
+        yield PlannedRun(Purpose.TOTAL_LOSS, chosen.seed, plans.plan_of(chosen, stated, measures=True), choice=choice)
 
 
 def series_of(standings: Sequence[CaseStatus]) -> list[Series]:
