@@ -120,6 +120,11 @@ def split(nodes: Sequence[str], groups: Sequence[Collection[str]]) -> Grudge:
     return _plain(nodes, {node: [other for other in nodes if side.get(other) != side.get(node)] for node in nodes})
 
 
+def every_other(roles: Sequence[Sequence[str]], random: random.Random) -> list[str]:
+    """Returns half of the nodes, and at least one. Each role with several nodes has some in both halves."""
+    return [node for role in random.sample(roles, len(roles)) for node in _shuffled(role, random)][::2]
+
+
 def _plain(nodes: Sequence[str], drops: Mapping[str, Collection[str]]) -> Grudge:
     """Returns `drops` sorted in the order of `nodes`, without its empty entries."""
     return {node: [other for other in nodes if other in drops[node]] for node in nodes if drops.get(node)}

@@ -16,9 +16,11 @@ from splitbrain.harness.contracts.nemesis import (
     HANDOVER,
     OPERATED,
     PRIMARIES,
+    ROLES,
     FaultImpact,
     Nemesis,
     Source,
+    TooFewNodes,
     unless_scheduled,
 )
 from splitbrain.harness.contracts.system import System
@@ -38,6 +40,9 @@ election ("Omni-Paxos: Breaking the Barriers of Partial Connectivity", EuroSys 2
 
 MANNERS = {"drop": "partition", "reject": "reject"}
 """Maps each value of the option `manner` to the cluster capability that it requires."""
+
+EITHER_SIDE = "either-side"
+"""The value of the option `others` with which each side of a split role has callers and callees of its own."""
 
 _FOR_CLIENTS = {"drop": "cut", "reject": "refuse"}
 """The kind of `Disruption` with which each manner cuts off the clients."""
@@ -63,6 +68,8 @@ class Partition(Nemesis):
             three, in which the second leader is isolated as soon as it is elected.
         clients: whether the `targets` (by default, `one`) are also cut off from the clients. Otherwise, an isolated
             node still gets their requests.
+        others: where the nodes outside `roles` are: `together` with those that are not cut off, on `either-side`, or a
+            list of both. On either side, every other node of each role is cut off with the `targets`.
     """
 
     family = "partition"
@@ -83,6 +90,7 @@ class Partition(Nemesis):
         manner: Any = "drop",
         when: Any = "scheduled",
         clients: bool = False,
+        others: Any = "together",
     ) -> None:
         self.interval_s = options.interval(self.family, interval)
         if when in (FAILOVER, HANDOVER) and targets is None and grudges is None:
@@ -93,6 +101,9 @@ class Partition(Nemesis):
             self.victims, self.grudges = Victims(self.family, (OPERATED,)), ()
         self._by_default = grudges is None
         self.manners = options.choices(self.family, "manner", manner, MANNERS)
+        self.others = options.choices(self.family, "others", others, ("together", EITHER_SIDE))
+        if EITHER_SIDE in self.others and grudges is not None:
+            raise UsageError(f"partition: `others: {EITHER_SIDE}` needs `targets`, so it cannot be used with `grudges`")
         self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, FAILOVER, HANDOVER))
         self.needs = frozenset(MANNERS[one] for one in self.manners)
         self._others: Sequence[str] = ()
@@ -131,7 +142,7 @@ class Partition(Nemesis):
         """Returns the random parameters of one partition.
 
         The result has a `seed` and either a `grudge` (a partition shape) or `targets` (the nodes to isolate). The seed
-        selects the nodes at injection. `manner` and `when` are included only if they differ from the defaults.
+        selects the nodes at injection. `manner`, `others` and `when` are included only if they are not the defaults.
         """
         choice = random.randrange(len(self.grudges) + (len(self.victims.specs) if self.victims else 0))
         if self.victims and choice >= len(self.grudges):
@@ -139,6 +150,8 @@ class Partition(Nemesis):
         else:
             draw = {"grudge": self.grudges[choice], "seed": random.getrandbits(SEED_BITS)}
         manner = self.manners[random.randrange(len(self.manners))] if len(self.manners) > 1 else self.manners[0]
+        if EITHER_SIDE in self.others and random.choice(self.others) == EITHER_SIDE:
+            draw["others"] = EITHER_SIDE
         return {**draw, **({} if manner == "drop" else {"manner": manner}), **self.when}
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
@@ -152,6 +165,10 @@ class Partition(Nemesis):
         """
         with suggest_clients():
             require_nodes(self.family, self.description.nodes_min, [*nodes, *self._others])
+        if EITHER_SIDE in self.others and not (self._others and len(nodes) > 1):
+            raise TooFewNodes(
+                f"partition: `others: {EITHER_SIDE}` needs `roles` with several nodes to split, and another role"
+            )
         for grudge in () if self._by_default else self.grudges:
             _drops(nodes, {"grudge": grudge, "seed": 0})
         if self.victims:
@@ -214,7 +231,11 @@ def _fits(grudge: Any, nodes: Sequence[str]) -> bool:
 def _drops(nodes: Sequence[str], draw: Mapping[str, Any], others: Sequence[str] = ()) -> dict[str, list[str]]:
     if "targets" in draw:
         cut_off = resolve(draw, nodes)
-        return grudges.split([*nodes, *others], [[node] for node in cut_off] if draw["targets"] == "all" else [cut_off])
+        first, *rest = [[node] for node in cut_off] if draw["targets"] == "all" else [cut_off]
+        if draw.get("others") == EITHER_SIDE:
+            roles = [[node for node in role if node in others] for role in draw[ROLES]]
+            first += grudges.every_other(roles, _random.Random(draw["seed"]))
+        return grudges.split([*nodes, *others], [first, *rest])
     grudge = draw["grudge"]
     if isinstance(grudge, str):
         return grudges.draw(grudge, nodes, _random.Random(draw["seed"]), draw.get("primaries", ()))

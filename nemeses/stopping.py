@@ -90,6 +90,8 @@ class Stopping(Targeted):
     needs: frozenset[str]
     moments: ClassVar[Sequence[str]] = (*fault_timing.MOMENTS, ROTATION)
     """The values of the option `when`."""
+    aims: ClassVar[Sequence[str]] = (*_PHRASES, ANY)
+    """The values of the option `aim`."""
 
     def __init__(
         self, *, interval: float | str = 10, targets: Any = None, when: Any = "scheduled", aim: Any = None
@@ -100,8 +102,8 @@ class Stopping(Targeted):
             raise UsageError(f"{self.family}: `when: {when}` chooses the nodes itself; remove the option `targets`")
         if when == COMMAND and targets is None:
             self.victims = Victims(self.family, (OPERATED,))
-        events = () if aim is None else options.choices(self.family, "aim", aim, (*_PHRASES, ANY))
-        self.events = (*EVENTS, *(event for event in events if event in TEARING_EVENTS)) if ANY in events else events
+        events = () if aim is None else options.choices(self.family, "aim", aim, self.aims)
+        self.events = (*EVENTS, *(one for one in events if one not in (*EVENTS, ANY))) if ANY in events else events
         if self.events:
             self.needs = self.needs | {AIMED_FAULTS}
 
@@ -111,6 +113,11 @@ class Stopping(Targeted):
         if when == ROTATION and source == "script":
             unused["when"] = "as `rotation` in a script, whose entries are single faults"
         return unused
+
+    @property
+    def patience_s(self) -> float:
+        """The time for which a fault waits for its event."""
+        return min(self.interval_s, PATIENCE_S_MAX)
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
         """Returns the random parameters of one fault: `targets` and `seed`, plus `when` and `aim` if configured."""
@@ -125,7 +132,7 @@ class Stopping(Targeted):
         disks = cluster.disks
         assert disks is not None, "a run is refused before it starts on any other cluster"
         random = _random.Random(f"aim/{fault.draw['seed']}")
-        patience_s = min(self.interval_s, PATIENCE_S_MAX)
+        patience_s = self.patience_s
         delays_s = {node: random.choice(SYNC_DELAYS_S) for node in nodes}
         aim = Aim(event, patience_s, random.random() * patience_s / 2, random.choice(GRACES_S), delays_s)
         return Hits(event, await disks.pause_at(fault.id, nodes, aim))

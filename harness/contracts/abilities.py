@@ -160,6 +160,18 @@ TEARING_EVENTS = {
 }
 """The cases of `during-sync` at which a power loss keeps a part of the data."""
 
+IN_RECOVERY = "recovery-call"
+"""The event of a pause that holds only one thread: a file call that its node did not make before its first crash."""
+
+HELD_CALL = "held_call"
+"""The field of such a pause's `resolved` that has the call in words."""
+
+ONE_PROCESS, NEW_ADDRESS = "one-process", "new-address"
+"""The capabilities for `Processes.kill_one` and `Processes.move`."""
+
+REPLACED, WAITED_S = "replaced_on", "waited_s"
+"""The fields of `resolved` after the kill of one process: the nodes that replaced it, and the time since that kill."""
+
 FILLING = "filling"
 """The kind of impairment with which a disk becomes full in the middle of a write."""
 

@@ -196,7 +196,7 @@ class Network:
 class Processes:
     """The capability to kill, start and pause the service on each node.
 
-    A killed node keeps its address. A simulated Python store also loses unsynced data.
+    A killed node keeps its address, unless it is moved. A simulated Python store also loses unsynced data.
     """
 
     @abstractmethod
@@ -238,6 +238,33 @@ class Processes:
 
     async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
         """Sets the programs with which a stopped node starts, and returns the previous programs."""
+        raise NotImplementedError
+
+    async def kill_one(self, node: str, seed: int, wait_s: float, *, resumes: bool = False) -> Evidence:
+        """Kills one child process of a node's programs, and waits up to `wait_s` seconds until another replaces it.
+
+        If the fault has paused the node at an event, `resumes` must be true. The evidence has `program` and `pid`, and
+        `successor_pid` if the process was replaced and the node listens on its ports.
+        """
+        raise NotImplementedError
+
+    async def why_immovable(self, node: str) -> str | None:
+        """Returns why the other nodes might not find a node at another address, or None if they look up its name."""
+        raise NotImplementedError
+
+    async def move(self, node: str) -> Evidence:
+        """Gives a stopped node an address that no node has had. The evidence has `former_address` and `address`."""
+        raise NotImplementedError
+
+    async def hold_thread(self, nodes: Sequence[str], seed: int, wait_s: float) -> Mapping[str, Evidence]:
+        """Waits up to `wait_s` seconds for a file call of a recovery on one of `nodes`, and holds its thread before it.
+
+        The evidence has `call`, `file` and `pid`.
+        """
+        raise NotImplementedError
+
+    async def release_thread(self, node: str) -> Evidence:
+        """Lets the thread continue that `hold_thread` has held."""
         raise NotImplementedError
 
 

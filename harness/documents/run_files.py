@@ -243,6 +243,8 @@ class MeasuringReport(TypedDict, total=False):
     dependencies: list[LinkDocument]
     disks: dict[str, dict[str, int]]
     """The numbers of `syncs` and `renames` of each node."""
+    with_workers: list[str]
+    """The nodes whose programs have kept child processes, other than the only child of a wrapper."""
     activity: list[int]
     """The system calls in each tenth of a virtual second, for the first five minutes."""
     traffic: JsonObject

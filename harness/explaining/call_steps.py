@@ -21,6 +21,7 @@ from splitbrain.harness.explaining.records import (
     capitalized,
     joined,
     nodes_of,
+    pauses_nodes,
     token_pattern,
     values_in,
     with_key,
@@ -386,7 +387,7 @@ def _read_before(case: Case, calls: Sequence[Call], change: Call) -> Call | None
 def _pause_before(case: Case, call: Call) -> FaultSpan | None:
     """Returns the pause from which a node had just resumed when it sent a call."""
     ended = (fault for fault in case.records.faults if -RECORDING_NS <= call.time_ns - fault.end_ns <= TASK_NS)
-    return next((fault for fault in ended if fault.has(Effect.PAUSES) and call.node in nodes_of(fault)), None)
+    return next((fault for fault in ended if pauses_nodes(fault) and call.node in nodes_of(fault)), None)
 
 
 def _concurrent_changes(case: Case) -> Iterator[Step]:

@@ -16,7 +16,7 @@ from functools import cached_property, lru_cache
 from operator import attrgetter
 
 from splitbrain.harness.basics.errors import UsageError
-from splitbrain.harness.contracts.abilities import CLIENTS
+from splitbrain.harness.contracts.abilities import CLIENTS, HELD_CALL, REPLACED
 from splitbrain.harness.contracts.aimed_faults import IN_FIRST_START, is_at_request
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents.run_directory import RunFolder
@@ -190,7 +190,7 @@ def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan], load_start_n
     for fault in faults:
         if call := _hit_by(fault, calls, load_start_ns):
             call.hit = fault
-        elif fault.has(Effect.PAUSES) and "request" not in fault.resolved:
+        elif pauses_nodes(fault) and "request" not in fault.resolved:
             _hold(calls_between(calls, fault.start_ns - LATE_NS, fault.end_ns), fault)
     return calls
 
@@ -340,6 +340,8 @@ class Records:
         return [fault for fault in self._stops[node] if start_ns <= fault.start_ns <= end_ns]
 
     def _as_stop(self, fault: FaultSpan, node: str) -> FaultSpan | None:
+        if node in fault.resolved.get(REPLACED, ()):
+            return None
         if not fault.has(Effect.IMPAIRS):
             return fault if fault.has(Effect.RESTARTS) else None
         exits_ns = [line.time_ns or 0 for line in self._exits if line.node == node]
@@ -486,9 +488,16 @@ def nodes_of(fault: FaultSpan) -> list[str]:
     return affected_nodes(fault.resolved, fault.nodes)
 
 
+def pauses_nodes(fault: FaultSpan) -> bool:
+    """Returns whether a fault is a pause, other than that of one thread at a file call."""
+    return fault.has(Effect.PAUSES) and HELD_CALL not in fault.resolved
+
+
 def _noun(fault: FaultSpan) -> str:
     """Names a fault, without an article and without the moment at which it was aimed."""
     action = _filled(_action(fault), fault)
+    if any("former_address" in evidence.measured for evidence in fault.nodes.values()):
+        action += " with a change of address"
     if fault.description.action.startswith(_PARTITION_ACTION):
         return f"partition that {action[0].lower()}{action[1:]}"
     for words, noun in _NOUNS.items():

@@ -14,6 +14,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
 
+from splitbrain.harness.contracts.abilities import HELD_CALL, REPLACED, WAITED_S
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.call_steps import (
@@ -426,9 +427,12 @@ def fault_step(case: Case, fault: FaultSpan) -> Step:
     # Any other stop may have waited for its moment, and begins when it is confirmed.
     is_stop = fault.has(Effect.RESTARTS) and not fault.has(Effect.IMPAIRS) and not is_signal
     sentence = f"splitbrain {action_in_words(fault)}{_ending(fault)}."
+    if is_stop or HELD_CALL in fault.resolved:
+        time_ns = fault.start_ns - round(fault.resolved.get(WAITED_S, 0) * 1e9)
+        return Step(time_ns, sentence, is_trouble=True, fault=fault.id)
     if not fault.has(Effect.RESTARTS) and fault.start_ns - fault.injected_at_ns > PROMPT_NS:
         sentence += f" The fault is in effect by {seconds(fault.start_ns)}."
-    return Step(fault.start_ns if is_stop else fault.injected_at_ns, sentence, is_trouble=True, fault=fault.id)
+    return Step(fault.injected_at_ns, sentence, is_trouble=True, fault=fault.id)
 
 
 def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
@@ -458,4 +462,17 @@ def _ending(fault: FaultSpan) -> str:
         return f", and kills {joined(killed)} at {seconds(fault.start_ns)}"
     if "signal" in fault.resolved:
         return f"; {'it has' if len(nodes) == 1 else 'they have'} exited by {seconds(fault.start_ns)}"
-    return f", and restarts {'it' if len(nodes) == 1 else 'them'} at {seconds(fault.end_ns)}"
+    if REPLACED in fault.resolved:
+        return _ending_of_one_process(fault)
+    restart = f", and restarts {'it' if len(nodes) == 1 else 'them'} at {seconds(fault.end_ns)}"
+    moved = [evidence.measured for evidence in fault.nodes.values() if "former_address" in evidence.measured]
+    moves = [f"{move['address']} instead of {move['former_address']}" for move in moved]
+    return f"{restart} with the address {joined(moves)}" if moves else restart
+
+
+def _ending_of_one_process(fault: FaultSpan) -> str:
+    stopped = [node for node in nodes_of(fault) if node not in fault.resolved[REPLACED]]
+    if not stopped:
+        return f"; a new process has replaced it by {seconds(fault.start_ns)}"
+    down = f"from {seconds(fault.start_ns)} until a restart at {seconds(fault.end_ns)}"
+    return f"; it is not replaced on {joined(stopped)}, where all processes are down {down}"

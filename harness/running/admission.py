@@ -7,7 +7,7 @@ from dataclasses import replace
 from splitbrain.harness.basics import invocation
 from splitbrain.harness.basics.errors import Unsupported, UsageError
 from splitbrain.harness.basics.units import format_duration
-from splitbrain.harness.contracts.abilities import AIMED_FAULTS, CLOCK_RATE, EXCHANGES
+from splitbrain.harness.contracts.abilities import AIMED_FAULTS, CLOCK_RATE, EXCHANGES, NEW_ADDRESS, ONE_PROCESS
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, Nemesis
 from splitbrain.harness.faults.schedules import first_start_s
 from splitbrain.harness.history.faults import STOPPING, Effect, description_of
@@ -24,6 +24,8 @@ from splitbrain.harness.plans.plan import Plan, about
 _ONLY_SIMULATED = {
     EXCHANGES: "only the simulator sees single requests: use the cluster `sim`",
     AIMED_FAULTS: "`aim` and `trigger` need real programs on the cluster `sim`",
+    ONE_PROCESS: "`processes: one` needs real programs on the cluster `sim`",
+    NEW_ADDRESS: "`address: new` needs real programs on the cluster `sim`",
     CLOCK_RATE: "only the simulator can change the rate of monotonic clocks: use the cluster `sim`",
 }
 

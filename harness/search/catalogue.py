@@ -1,8 +1,8 @@
 """The fault schedules of a campaign, derived from what it has measured.
 
 Each kind of system has a function that returns the schedules which suit a target, such as `group_schedules`.
-`sweeps` and `time_schedules` have further ones. To add a schedule, write a function that returns it, give the defect
-that it is for in the docstring, and list it in the function for its kind.
+`sweeps`, `time_schedules` and `deployment_schedules` have further ones. To add a schedule, write a function that
+returns it, give the defect that it is for in the docstring, and list it in the function for its kind.
 """
 
 from collections import Counter
@@ -19,6 +19,7 @@ from splitbrain.harness.contracts.workload import LOST_UPDATES, LOST_WRITES, STA
 from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.plans.variations import LATENCY, STALLS, SYNC
 from splitbrain.harness.search import sweeps, time_schedules
+from splitbrain.harness.search.deployment_schedules import deployment_schedules
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.schedule import (
     RATES,
@@ -580,6 +581,7 @@ _SOURCES = (
     region_schedules,
     sweeps.request_schedules,
     application_schedules,
+    deployment_schedules,
     group_schedules,
     single_server_schedules,
     sweeps.crash_point_schedules,

@@ -54,7 +54,8 @@ _GUESSED_RESTART_S_MAX = 10
 _SERVED = "after the loss of a node, the first write succeeds within"
 
 _SHOWN_BY_FAULTS = ("failover_s", "failover_ending", "no_failover", "restart_s", "timers_s")
-_SHOWN_LATER = (*_SHOWN_BY_FAULTS, "syncing", "renaming", "writing", "admitted_clients", "drain_rate")
+_SHOWN_BY_WORK = ("syncing", "renaming", "writing", "with_workers", "called")
+_SHOWN_LATER = (*_SHOWN_BY_FAULTS, *_SHOWN_BY_WORK, "admitted_clients", "drain_rate")
 
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
@@ -93,11 +94,13 @@ class Profile(_Stored):
         commands: The names of the operator commands.
         costs: What the parts of a run cost, or None if the work was not counted, as on real clusters.
         dependencies: The calls between roles that do not belong to one replicated group.
+        called: The roles that another node has called, even a spared node or a peer.
         groups: The roles of each replicated group, or None if the connections were not observed.
         syncing: The roles that sync files, or None if the disks were not observed.
         renaming: The roles that rename files.
         writing: The roles that change files in any way while they serve.
         called_member: The member of a group that the application calls most, if the target reports no primary.
+        with_workers: The roles whose programs keep child processes.
         timers_s: The fixed timeouts and timers that the members of a group use.
         latency_s: The time within which 95 % of the operations complete.
         admitted_clients: The clients that one node answers at a time, if it was seen to shut others out.
@@ -121,11 +124,13 @@ class Profile(_Stored):
 
     first_seed: int = Field(default=1, ge=0, lt=1 << 63)
     dependencies: tuple[RoleDependency, ...] = Field(default=(), max_length=_ITEMS_MAX)
+    called: _Names = ()
     groups: Annotated[tuple[_Names, ...], Field(max_length=_ITEMS_MAX)] | None = None
     syncing: _Names | None = None
     renaming: _Names = ()
     writing: _Names = ()
     called_member: _Name = ""
+    with_workers: _Names = ()
     timers_s: tuple[_Seconds, ...] = Field(default=(), max_length=_ITEMS_MAX)
     latency_s: _Seconds | None = None
     admitted_clients: int | None = Field(default=None, ge=1)
@@ -219,6 +224,8 @@ class Profile(_Stored):
             lines.append(f"files are synced by {_roles(self.syncing)}, and renamed by {_roles(self.renaming)}")
         if never_syncing := tuple(role for role in self.writing if role not in (self.syncing or ())):
             lines.append(f"files are changed, but never synced, by {_roles(never_syncing)}")
+        if self.with_workers:
+            lines.append(f"child processes are kept by {_roles(self.with_workers)}")
         durations = {
             "95 % of the operations take at most": self.latency_s,
             "a failover takes" if self.failover_ending in (None, Ending.FAILOVER) else _SERVED: self.failover_s,

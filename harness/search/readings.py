@@ -105,6 +105,7 @@ class Readings:
     admitted_clients: int | None = None
     served_rate: float = 0
     drain_rate: float = 0
+    with_workers: Collection[str] = ()
 
 
 class Instruments:
@@ -158,6 +159,7 @@ class Instruments:
             admitted_clients=_admitted_clients(self.experiment, outcome.history),
             served_rate=served_rate(outcome.history) if self.experiment.load.has_clients else 0,
             drain_rate=drain_rate(outcome.history),
+            with_workers=report.get("with_workers", ()),
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> Spent | None:
@@ -340,6 +342,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "services": services_of(system, has_clients=any(run.has_clients for run in readings))[:_ITEMS_MAX],
             "commands": readings[0].commands[:_ITEMS_MAX],
             "dependencies": outer[:_ITEMS_MAX],
+            "called": sorted({callee for _, callee in links})[:_ITEMS_MAX],
             "start_calls": _start_calls(readings[0], group_of),
             "reusing_nodes": len(system.nodes) if readings[0].can_reuse_disks else 0,
             "groups": groups,
@@ -347,6 +350,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "renaming": roles_that("renames"),
             "writing": roles_that("changes"),
             "called_member": called_member,
+            "with_workers": sorted({role[node] for run in readings for node in run.with_workers if node in role}),
             "reads_wall_clock": any(run.reads_wall_clock for run in readings),
             "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
             "run_cost_s": _rounded(readings[0].wall_s),

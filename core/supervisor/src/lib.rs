@@ -38,6 +38,7 @@
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
 //! | `shortcuts` | If `false`, Go programs do not skip the reads and polls that would find no data. This affects only performance, except that shortcuts send consecutive output lines together. |
 //! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
+//! | `nodes_may_move` | If `true`, all nodes resolve each other's names through the name server, whose records then expire after 5 s. |
 //! | `keep_owners` | If `true`, the owners of the files that containers create outlive the simulation. |
 //! | `lookups` | If `true`, the report has the field `lookups`. The history is the same. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |
@@ -85,7 +86,11 @@
 //! | `{"do": "watch"}` | Makes this connection receive a line whenever a program starts or exits, or writes an SDK message; see `engine::changes`. |
 //! | `{"do": "sdk"}` | Returns `[["n1", "server.1.jsonl"]]`: the SDK files that were written since the last such command. |
 //! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. If the command has only a `name`, restarts that program. |
-//! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. |
+//! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. With a `serial`, kills only that child of the node. |
+//! | `{"do": "children", "node": "n1"}` | Lists the processes that the node's programs have started, each with `serial`, the `parent`'s serial, `pid`, `argv`, `has_executed` and `last_turn_ns`. The report's field `with_workers` lists the nodes that have kept such processes. |
+//! | `{"do": "callers", "node": "n1"}` | Returns `by_name`, the nodes whose programs have asked the name server for this one, and `by_address`, those that have connected to it without asking. |
+//! | `{"do": "move", "node": "n1", "address": "10.0.0.9"}` | Gives a stopped node another address, and returns it. The harness and commands can still connect to the former one. |
+//! | `{"do": "hold-arm", "node": "n1", "seed": 7}` | Holds the next thread that makes a file call of a recovery; see `engine::recovery_calls`. Returns `false` if the node has such an order. `hold-hit` returns `{"call", "file", "pid"}` or null, and `hold-release` also ends the order. |
 //! | `{"do": "signal", "node": "n1", "number": 15, "main_only": false}` | Signals the processes of the node's programs, or only their main processes. Returns `{"signalled": 3}`. |
 //! | `{"do": "reap", "name": "command:1", "kill": false}` | If the program has exited, returns `{"status": 0}` and forgets the program. Otherwise returns `{"status": null}`. With `kill`, kills the program first. Programs named `command:...` do not count in `state`. |
 //! | `{"do": "pause", "node": "n1"}`, `resume` | Suspends or resumes the node's threads. |

@@ -35,6 +35,7 @@ from splitbrain.harness.clusters.programs.configuration import (
     View,
     configuration,
     environment,
+    free_addresses,
     is_native,
     lay_out,
 )
@@ -193,7 +194,8 @@ class ProgramsCluster(Cluster):
         """Returns the part of `probe` that is the same on every machine."""
         missing = {"memory": "simulated programs share this machine's memory", "cpu": NO_CPU}
         of_connections = (*abilities.DISRUPTION_CAPABILITIES, abilities.EXCHANGES, abilities.CLIENTS)
-        return dict.fromkeys((*CAPABILITIES, *of_connections, CLOCK_RATE, "aimed-faults", "disk-filling")) | missing
+        own = (CLOCK_RATE, "aimed-faults", "disk-filling", abilities.ONE_PROCESS, abilities.NEW_ADDRESS)
+        return dict.fromkeys((*CAPABILITIES, *of_connections, *own)) | missing
 
     @classmethod
     def sweep(cls) -> list[str]:
@@ -228,6 +230,7 @@ class ProgramsCluster(Cluster):
             env={**environment(path), **variables},
             disks=disks,
             **self._settings,
+            **({"nodes_may_move": True} if abilities.NEW_ADDRESS in needs else {}),
             **({} if system.start_s is None else {"epoch_s": system.start_s}),
         )
 
@@ -260,16 +263,16 @@ class ProgramsCluster(Cluster):
         self._reports |= {name: node_output.SdkReader(node.sdk) for name, node in self._nodes.items()}
         self.processes.path, self.processes.view = path, View.load(self._home)
         self.processes.nodes = self._nodes
-        self._rejections = {
-            node.name: node.rejections for node in system_of(target, self.nodes).nodes if node.rejections
-        }
+        system = system_of(target, self.nodes)
+        self.processes.free_addresses = free_addresses(system, map(self.address, self.nodes))
+        self._rejections = {node.name: node.rejections for node in system.nodes if node.rejections}
         for sender, delays_ms in self._delays.items():
             for receiver, delay_ms in delays_ms.items():
                 self._control.ask("distance", links=[(sender, receiver)], delay_ms=delay_ms)
         self.network.count_contacts()
 
     def place(self, node: str) -> Place:
-        return Place(node, {name: one.address for name, one in self._nodes.items()}, str(self._nodes[node].data))
+        return Place(node, {name: self.address(name) for name in self._nodes}, str(self._nodes[node].data))
 
     async def execute(self, node: str, command: Command) -> Finished:
         return await self._commands.execute(node, command)
@@ -334,8 +337,8 @@ class ProgramsCluster(Cluster):
         )
 
     def address(self, node: str) -> str:
-        """The harness runs in the same network as the nodes."""
-        return self._nodes[node].address
+        """The harness runs in the same network as the nodes. It also reaches a node at its former addresses."""
+        return self.processes.new_addresses.get(node, self._nodes[node].address)
 
     async def start_client(self, name: str, argv: Sequence[str]) -> socket.socket:
         return self._clients.start(name, argv)

@@ -38,12 +38,17 @@ RESERVED_NAMES = (HARNESS, "clients", "logs", "run")
 """The node names that the simulation reserves for its own node and directories."""
 
 
+def free_addresses(system: System, used: Iterable[str]) -> Iterator[str]:
+    """Returns the addresses of a system's subnet that are neither `used` nor reserved."""
+    taken = {*RESERVED_ADDRESSES, *used}
+    hosts = IPv4Network(system.subnet or "10.0.0.0/16", strict=False).hosts()
+    return (host for host in map(str, islice(hosts, 1 if system.subnet else 0, None)) if host not in taken)
+
+
 def addresses_of(system: System) -> dict[str, str]:
     """Returns the address of each node of a system. Raises `Unsupported` if a name or an address is reserved, or if the
     subnet is too small."""
-    taken = {*RESERVED_ADDRESSES, *(node.address for node in system.nodes)}
-    hosts = IPv4Network(system.subnet or "10.0.0.0/16", strict=False).hosts()
-    free = (host for host in map(str, islice(hosts, 1 if system.subnet else 0, None)) if host not in taken)
+    free = free_addresses(system, [node.address for node in system.nodes if node.address])
     found = {}
     for node in system.nodes:
         if node.name in RESERVED_NAMES or node.address in RESERVED_ADDRESSES:

@@ -1,18 +1,20 @@
 """The processes of simulated programs: their faults, triggers, signals and one-off commands."""
 
 import asyncio
+import re
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from splitbrain.harness.basics.errors import NodeError, check_nodes
+from splitbrain.harness.basics.errors import ClusterError, NodeError, check_nodes
 from splitbrain.harness.clusters.linux import node_output
 from splitbrain.harness.clusters.linux.node import as_program, dial, user_of
 from splitbrain.harness.clusters.linux.node_output import ReportFiles, Reports, UnfinishedOutput, locate_reports
+from splitbrain.harness.clusters.programs.children import Child, victim
 from splitbrain.harness.clusters.programs.configuration import PATH, Node, View, launch
 from splitbrain.harness.clusters.programs.supervisor import Control
 from splitbrain.harness.contracts import cluster as contracts
@@ -44,8 +46,9 @@ ACCEPT_S_MAX = 1.0
 class Processes(contracts.Processes):
     """The capability to start, kill, pause and resume simulated programs.
 
-    The cluster's `create` sets `nodes`, `path` and `view`. `allowed_failure(node)` returns a reason if a
-    fault may keep the node from starting, and None otherwise. `sync_s` is the longest duration of a sync.
+    The cluster's `create` sets `nodes`, `path`, `view` and `free_addresses`. `allowed_failure(node)` returns a reason
+    if a fault may keep the node from starting, and None otherwise. `sync_s` is the longest duration of a sync.
+    `new_addresses` has the nodes that were moved.
     """
 
     def __init__(self, control: Control, sync_s: float = 0) -> None:
@@ -57,6 +60,10 @@ class Processes(contracts.Processes):
         self.path = PATH
         self.view = View()
         self.now: Callable[[], int] = time.monotonic_ns
+        self.free_addresses: Iterator[str] = iter(())
+        self.new_addresses: dict[str, str] = {}
+        self._former_addresses: dict[str, list[str]] = {}
+        self._with_held_thread: set[str] = set()
         self._kills: Counter[str] = Counter()
         self._starts: Counter[str] = Counter()
         self._launching: set[str] = set()
@@ -97,6 +104,75 @@ class Processes(contracts.Processes):
         self._collect_exits()
         self.nodes = {**self.nodes, node: replace(named, daemons=daemons)}
         return named.daemons
+
+    async def kill_one(self, node: str, seed: int, wait_s: float, *, resumes: bool = False) -> Evidence:
+        children = self._children(node)
+        killed = victim(children, seed, is_aimed=resumes or self.triggers.holds(node)) if children else None
+        if killed:
+            self._control.ask("kill", node=node, serial=killed.serial)
+        if resumes:
+            await self.resume([node])
+        if killed is None:
+            return Evidence(Status.SKIPPED, why="the node had no child process")
+        measured = {"program": killed.program, "pid": killed.pid}
+        known = {child.serial for child in children}
+        for _ in range(round(wait_s / POLL_S)):
+            await asyncio.sleep(POLL_S)
+            if self.states()[node] == STOPPED:
+                break
+            successors = [
+                child for child in self._children(node) if child.serial not in known and child.succeeds(killed)
+            ]
+            if successors and await _listens(self.nodes[node]):
+                return Evidence(Status.APPLIED, measured | {"successor_pid": successors[0].pid})
+        return Evidence(Status.APPLIED, measured)
+
+    def _children(self, node: str) -> list[Child]:
+        return [Child(**child) for child in self._control.ask("children", node=node)]
+
+    async def why_immovable(self, node: str) -> str | None:
+        callers = self._control.ask("callers", node=node)
+        if callers["by_address"]:
+            return f"{callers['by_address'][0]} has called it without looking up its name"
+        return None if callers["by_name"] else "no other node has looked up its name"
+
+    async def move(self, node: str) -> Evidence:
+        former = self.new_addresses.get(node, self.nodes[node].address)
+        if (address := next(self.free_addresses, None)) is None:
+            raise ClusterError(f"the subnet has no new address left for {node}")
+        self.new_addresses[node] = self._control.ask("move", node=node, address=address)
+        self._former_addresses.setdefault(node, []).append(former)
+        return Evidence(Status.APPLIED, {"former_address": former, "address": self.new_addresses[node]})
+
+    def _with_new_address(self, node: str, text: str) -> str:
+        """Replaces a moved node's former addresses in a word of its own command line or environment."""
+        for former in self._former_addresses.get(node, ()):
+            text = re.sub(rf"(?<![\d.]){re.escape(former)}(?!\d)", self.new_addresses[node], text)
+        return text
+
+    async def hold_thread(self, nodes: Sequence[str], seed: int, wait_s: float) -> Mapping[str, Evidence]:
+        evidence = dict.fromkeys(nodes, Evidence(Status.SKIPPED, why="another fault holds a thread of this node"))
+        armed = [node for node in check_nodes(self.nodes, nodes) if self._control.ask("hold-arm", node=node, seed=seed)]
+        evidence |= dict.fromkeys(armed, Evidence(Status.SKIPPED, why="the node made no file call of a recovery"))
+        held = None
+        try:
+            for _ in range(round(wait_s / POLL_S)):
+                await asyncio.sleep(POLL_S)
+                for node in armed:
+                    if call := self._control.ask("hold-hit", node=node):
+                        held = node
+                        self._with_held_thread.add(node)
+                        return evidence | {node: Evidence(Status.APPLIED, call)}
+            return evidence
+        finally:
+            for node in armed:
+                if node != held:
+                    self._control.ask("hold-release", node=node)
+
+    async def release_thread(self, node: str) -> Evidence:
+        self._with_held_thread.discard(node)
+        call = self._control.ask("hold-release", node=node)
+        return Evidence(Status.APPLIED, call) if call else Evidence(Status.SKIPPED, why="no thread was held")
 
     async def pause(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Suspends running nodes, preserving their state."""
@@ -142,6 +218,8 @@ class Processes(contracts.Processes):
     def description(self, node: Node, daemon: Daemon) -> dict[str, Any]:
         """Returns the fields of the supervisor command that starts a daemon."""
         fields = launch(node, daemon, self.path, self.view)
+        fields["argv"] = [self._with_new_address(node.name, word) for word in fields["argv"]]
+        fields["env"] = {name: self._with_new_address(node.name, value) for name, value in fields["env"].items()}
         self._starts[node.name] += 1
         fields["env"] |= node_output.sdk_variables(
             self.view.inside(str(node.sdk)), daemon.name, self._starts[node.name]
@@ -219,6 +297,8 @@ class Processes(contracts.Processes):
                 del waiting[0]
             if not waiting or disturbed() or self.states()[node.name] == PAUSED or self.triggers.holds(node.name):
                 return ""
+            if node.name in self._with_held_thread:
+                return ""
             if ended := self._ended(node):
                 return f"crashed at start: {ended}"
             waited_s = asyncio.get_running_loop().time() - began_s
@@ -266,6 +346,19 @@ async def _accepts(address: str, port: int) -> bool:
             (await dial(address, port, priority=PROBE_PRIORITY)).close()
     except ConnectionError, TimeoutError:
         return False
+    return True
+
+
+async def _listens(node: Node) -> bool:
+    """Returns whether none of a node's ports refuses a connection. A server that hangs may have a full backlog."""
+    for port in filter(None, (daemon.port for daemon in node.daemons)):
+        try:
+            async with asyncio.timeout(ACCEPT_S_MAX):
+                (await dial(node.address, port, priority=PROBE_PRIORITY)).close()
+        except ConnectionError:
+            return False
+        except TimeoutError:
+            continue
     return True
 
 

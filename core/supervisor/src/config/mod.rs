@@ -47,6 +47,8 @@ pub struct Config {
     pub shortcuts: bool,
     /// Whether a Maelstrom program may read partial lines, or several lines at once, from its standard input.
     pub split_input: bool,
+    /// Whether a fault may give a node another address.
+    pub nodes_may_move: bool,
     /// Whether the owner of every new file is stored on the host, so that a later simulation can use the file.
     pub keep_owners: bool,
     /// Whether the report lists every path of the host on which the simulation may depend.
@@ -157,6 +159,7 @@ impl Config {
             namespaces: value["namespaces"] != false,
             shortcuts: value["shortcuts"] != false,
             split_input: value["split_input"] == true,
+            nodes_may_move: value["nodes_may_move"] == true,
             keep_owners: value["keep_owners"] == true,
             lookups: value["lookups"] == true,
             trace: value["trace"].as_str().map(String::from),

@@ -42,6 +42,10 @@ impl Engine {
             "sdk" => Ok(self.take_sdk_files()),
             "start" => self.start_program(command),
             "kill" => self.kill_command(command),
+            "children" => Ok(self.list_children(self.node(&command["node"])?)),
+            "callers" => Ok(self.world.report_callers(self.node(&command["node"])?)),
+            "move" => self.world.move_node(self.node(&command["node"])?, &command["address"]),
+            "hold-arm" | "hold-hit" | "hold-release" => self.hold_command(command),
             "signal" => self.signal_command(command),
             "reap" => self.reap_program(command),
             "pause" => self.set_paused(command, true),
@@ -153,14 +157,15 @@ impl Engine {
     }
 
     /// Kills every process of the node that the command names. If the command names a program instead, kills only that
-    /// program's main process and leaves the child processes running.
+    /// program's main process and leaves the child processes running. With a `serial`, kills only that child.
     fn kill_command(&mut self, command: &Value) -> Reply {
-        let killed: Vec<usize> = match command["name"].as_str() {
-            Some(name) => {
+        let killed: Vec<usize> = match (command["name"].as_str(), command["serial"].as_u64()) {
+            (_, Some(serial)) => self.child_numbered(self.node(&command["node"])?, serial).into_iter().collect(),
+            (Some(name), None) => {
                 let main = |process: &super::Process| process.is_main && process.is_alive && process.program == name;
                 self.processes.iter().position(main).into_iter().collect()
             }
-            None => {
+            (None, None) => {
                 let node = self.node(&command["node"])?;
                 let processes = self.processes_of(node);
                 self.kill_all(&processes);
@@ -215,6 +220,7 @@ impl Engine {
     }
     pub(super) fn kill_all(&mut self, processes: &[usize]) {
         for process in processes {
+            self.note_crash(*process);
             self.kill_process(*process);
         }
     }

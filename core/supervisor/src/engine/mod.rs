@@ -17,6 +17,7 @@
 mod arch;
 mod capacity;
 mod changes;
+mod child_processes;
 mod clock;
 mod clock_changes;
 mod clone;
@@ -38,6 +39,7 @@ mod noise;
 mod output;
 mod random;
 mod record;
+mod recovery_calls;
 mod reseed;
 mod run;
 mod schedule;
@@ -137,6 +139,7 @@ pub struct Engine {
     stalls: stalls::Stalls,
     disk_random: Random,
     triggers: triggers::Triggers,
+    recovery_calls: recovery_calls::RecoveryCalls,
     _signal: WakingSignal,
     cpu: Option<CpuClaim>,
 }

@@ -188,6 +188,7 @@ impl Engine {
         }
         self.next_observation = now + OBSERVATION_INTERVAL;
         self.record_long_waits();
+        self.note_workers();
         self.world.flush_message_log();
     }
 
@@ -241,6 +242,7 @@ impl Engine {
             return false;
         }
         self.set_costs(tid);
+        self.processes[process].last_turn_ns = time;
         let owner = &self.processes[process];
         let is_client_program = self.is_outside(owner.node) && !owner.is_main;
         self.world.enter_thread(tid, is_client_program || owner.program.starts_with(super::control::COMMAND));

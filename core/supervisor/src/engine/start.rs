@@ -103,6 +103,7 @@ impl Engine {
             stalls: Default::default(),
             disk_random: Random::stream(config.seed, DISKS_STREAM),
             triggers: Default::default(),
+            recovery_calls: Default::default(),
             zygote,
             config,
             _signal: signal,
@@ -121,6 +122,7 @@ impl Engine {
         }
         let Config { split_input, seed, .. } = engine.config;
         engine.world.maelstrom.split_input = split_input.then(|| Random::stream(seed, INPUT_STREAM));
+        engine.world.nodes_may_move = engine.config.nodes_may_move;
         engine.begin();
         Ok(engine)
     }
@@ -189,6 +191,7 @@ impl Engine {
             "disks": self.report_disk_events(),
             "programs": self.list_programs(true),
         });
+        report["with_workers"] = self.report_workers();
         if self.config.lookups {
             report["lookups"] = self.report_lookups();
         }

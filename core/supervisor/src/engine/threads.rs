@@ -207,6 +207,8 @@ pub struct Process {
     pub is_reaped: bool,
     /// What the node's monotonic clock showed when the process was created.
     pub started_ns: u64,
+    /// The time at which one of its threads last had its turn.
+    pub last_turn_ns: u64,
     /// The real CPU time, once the process has exited.
     pub cpu_s: f64,
     /// The virtual time for which the process's threads have run.
@@ -248,6 +250,7 @@ impl Process {
             status: 0,
             is_reaped: false,
             started_ns: 0,
+            last_turn_ns: 0,
             cpu_s: 0.0,
             cpu_ns: 0,
             extra_read_time: EXTRA_TIME_MAX,

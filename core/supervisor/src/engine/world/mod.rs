@@ -18,6 +18,7 @@ mod leader_detection;
 pub mod links;
 pub mod maelstrom;
 pub mod message_log;
+mod moves;
 mod name_server;
 mod network_files;
 pub mod object;
@@ -54,6 +55,8 @@ pub struct World {
     pub clock: Clock,
     pub events: EventQueue,
     pub nodes: Vec<Node>,
+    /// Whether a fault may give a node another address. No program may then keep a name for long; see `name_server`.
+    pub nodes_may_move: bool,
     pub links: Links,
     pub noise: Noise,
     cuts: tcp::splitting::Cuts,
@@ -90,6 +93,7 @@ impl World {
             clock,
             events: EventQueue::default(),
             nodes,
+            nodes_may_move: false,
             links,
             noise: Noise::default(),
             cuts: Default::default(),

@@ -2,6 +2,9 @@
 //!
 //! As in Docker, a container finds the other nodes only through the server, at 127.0.0.11. Any other node also finds
 //! them in its hosts file. Lookups of unknown names, and of containers that have stopped, fail immediately.
+//!
+//! If nodes may move, every node uses the server, and its records expire soon. Runtimes keep a hosts file that seems
+//! unchanged, and a correct program may keep a record for as long as it is valid.
 use super::World;
 use super::address::{Address, LOOPBACK};
 use super::dependencies::Lookup;
@@ -16,7 +19,10 @@ const HEADER: usize = 12;
 const DATAGRAM_MAX: usize = 512;
 /// The size limit of a response to a query with an EDNS record.
 const EXTENDED_MAX: usize = 1232;
+/// The lifetime of a record in Docker.
 const TIME_TO_LIVE_S: u32 = 600;
+/// The lifetime if nodes may move. It is the default of CoreDNS for the names of pods.
+const SHORT_TIME_TO_LIVE_S: u32 = 5;
 
 // The type and class fields of the two kinds of question that have answers.
 const ADDRESS: [u8; 4] = [0, 1, 0, 1];
@@ -56,12 +62,12 @@ impl<'a> Question<'a> {
 
     /// Encodes a response with the data of each record, or with an error code. Omits the records that would make the
     /// response longer than `size_max`.
-    fn response(&self, records: Result<Vec<Vec<u8>>, u8>, size_max: usize) -> Vec<u8> {
+    fn response(&self, records: Result<Vec<Vec<u8>>, u8>, time_to_live_s: u32, size_max: usize) -> Vec<u8> {
         let (code, kind) = (records.as_ref().err().copied().unwrap_or(0), &self.bytes[self.bytes.len() - 4..]);
         let (mut response, mut count, mut is_truncated) = (self.bytes.to_vec(), 0u16, false);
         for data in records.unwrap_or_default() {
             let (name_of_question, length) = ([0xc0, HEADER as u8], (data.len() as u16).to_be_bytes());
-            let record = [&name_of_question[..], kind, &TIME_TO_LIVE_S.to_be_bytes(), &length, &data].concat();
+            let record = [&name_of_question[..], kind, &time_to_live_s.to_be_bytes(), &length, &data].concat();
             is_truncated |= response.len() + record.len() > size_max;
             if !is_truncated {
                 response.extend(record);
@@ -100,6 +106,7 @@ impl World {
         for (i, other) in self.nodes.iter().enumerate().skip(1) {
             let names = match own.is_container {
                 true if i == node && own.is_attached() => &other.own_names[..1],
+                false if self.nodes_may_move && i != node && !own.is_harness => continue,
                 false if own.reaches(other) && !self.dependencies.disrupts_lookups((node, i)) => &other.own_names,
                 _ => continue,
             };
@@ -132,6 +139,7 @@ impl World {
         let question = Question::read(query)?;
         let mut named = self.nodes[node].names.get(&question.name).cloned().unwrap_or_default();
         let lookup = self.dependencies.look_up(node, &named);
+        named.iter().for_each(|other| self.note_lookup(node, *other));
         named.retain(|other| !self.is_missing_for(node, *other));
         let records = match lookup {
             Some(Lookup::Unanswered) => return None,
@@ -146,7 +154,8 @@ impl World {
             }
             None => Ok(vec![]),
         };
-        Some(question.response(records, size_max))
+        let time_to_live_s = if self.nodes_may_move { SHORT_TIME_TO_LIVE_S } else { TIME_TO_LIVE_S };
+        Some(question.response(records, time_to_live_s, size_max))
     }
     /// Answers a question about `localhost`, or a reverse lookup. The name of an address is the longest name that
     /// refers to it alone, which for a container is its name followed by that of its network.
@@ -178,7 +187,7 @@ mod tests {
     #[test]
     fn a_long_response_is_marked_as_truncated() {
         let question = Question::read(QUERY).expect("the query should be valid");
-        let response = |count| question.response(Ok(vec![vec![10, 0, 0, 1]; count]), DATAGRAM_MAX);
+        let response = |count| question.response(Ok(vec![vec![10, 0, 0, 1]; count]), TIME_TO_LIVE_S, DATAGRAM_MAX);
         assert_eq!((response(30)[2] & 2, response(30)[7]), (0, 30));
         assert_eq!((response(31)[2] & 2, response(31)[7]), (2, 30));
     }

@@ -6,6 +6,7 @@
 use super::World;
 use super::address::{Address, is_loopback};
 use super::links::Link;
+use super::moves::Whereabouts;
 use super::ports::Protocol;
 use crate::config;
 use crate::engine::collections::VecMap;
@@ -24,6 +25,8 @@ pub struct Node {
     pub is_off: bool,
     /// Whether the node is a container whose PID 1 has exited.
     pub has_stopped: bool,
+    /// Whether a program of the node was seen to keep child processes besides the server itself.
+    pub has_workers: bool,
     /// The node that owns this node's network namespace, which is usually the node itself.
     pub namespace: usize,
     /// Whether the node runs an image, and therefore sees the network as a Docker container does.
@@ -38,6 +41,7 @@ pub struct Node {
     /// The published ports that the node's test commands see, each with the node behind it.
     pub(super) forwards: Vec<(usize, config::Forward)>,
     pub(super) is_harness: bool,
+    pub(super) whereabouts: Whereabouts,
 }
 
 impl Node {

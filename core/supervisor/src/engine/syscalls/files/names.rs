@@ -96,6 +96,9 @@ impl Engine {
     }
     /// Lets the kernel create the new directory entry `name`. For a hard link, `source` is the existing file.
     pub(super) fn create(&mut self, c: Caller, name: Name, source: Option<Metadata>) -> Answer {
+        if self.is_held_in_recovery(c, "create", &name.leaf) {
+            return retry_at(None);
+        }
         let access = if matches!(c.number, SYS_mkdir | SYS_mkdirat) { Access::Grow } else { Access::Create };
         let path = match self.admit(c, &name, access) {
             Ok(path) => path,
@@ -148,6 +151,9 @@ impl Engine {
             return answer;
         }
         let Some(name) = self.name_at(c, place) else { return Ok(Kernel) };
+        if self.is_held_in_recovery(c, "remove", &name.leaf) {
+            return retry_at(None);
+        }
         let path = match self.admit(c, &name, Access::Change) {
             Ok(path) => path,
             Err(answer) => return answer,
@@ -175,6 +181,9 @@ impl Engine {
             return answer;
         }
         let Some((from, to)) = self.name_at(c, first).zip(self.name_at(c, second)) else { return Ok(Kernel) };
+        if self.is_held_in_recovery(c, "rename", &from.leaf) {
+            return retry_at(None);
+        }
         let paths = match self.admit(c, &to, Access::Change) {
             Ok(path) => path.map(|path| (from.path(), path)),
             Err(answer) => return answer,

@@ -53,7 +53,7 @@ pub(super) fn descriptor_link(c: Caller, number: i32) -> PathBuf {
 /// A directory and a file name within it. The file need not exist.
 pub(super) struct Name {
     pub directory: File,
-    leaf: PathBuf,
+    pub leaf: PathBuf,
 }
 
 impl Name {

@@ -82,6 +82,7 @@ impl World {
         let (dialed, now) = ((target(to.0), to.1), self.clock.now());
         let calls_harness = self.leads_to_harness(dialed);
         let published = (is_forwarded && !calls_harness).then(|| self.published_at(node, dialed)).flatten();
+        let published = published.or_else(|| self.moved_from(node, dialed));
         let (to, route) = match published {
             Some((other, port)) => ((self.nodes[other].ip, port), Ok(self.route_to_published(node, other, port))),
             None if self.is_supervisor(dialed) => (dialed, Ok(node)),
@@ -94,6 +95,7 @@ impl World {
         let port = if port == 0 { self.choose_port(node, Protocol::Tcp, to.0) } else { port };
         let remote_node = route.unwrap_or(node);
         self.note_connecting(socket, node, remote_node);
+        self.note_call(node, remote_node);
         if route == Ok(node) && !calls_harness {
             self.note_contact(node);
         }
