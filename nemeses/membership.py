@@ -4,6 +4,9 @@ A removed node keeps running, with its network and clients, so the run also test
 always stays large enough to survive another failure. A node leaves only if at least three members would remain, and
 only if those members would be a majority of all nodes.
 
+The option `down_to` lifts that rule. The heal then forms the cluster anew, one member after another, while the clients
+write. A deployment does the same when it starts one node and lets the others join.
+
 If a change request gets no response, the target's member list is polled until the change appears or a timeout expires.
 After a timeout the fault is indeterminate, and healing tries again.
 
@@ -15,6 +18,7 @@ import asyncio
 import random as _random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.basics import options
@@ -49,6 +53,8 @@ class Members(Targeted):
             which each fault picks one.
         patience: time to wait for an unconfirmed change, and to keep retrying a rejoin, such as `20s`; from 0.1 s to
             100 s.
+        down_to: the number of members that remain, if several nodes are to leave one after another, the `targets`
+            first. They rejoin in the same order. By default, one node leaves, and at least three remain.
     """
 
     family = "membership"
@@ -58,11 +64,16 @@ class Members(Targeted):
     usual_targets: ClassVar[Sequence[str]] = TARGETS
     needs: frozenset[str] = frozenset()
 
-    def __init__(self, *, interval: float | str = 10, targets: Any = None, patience: float | str = 20) -> None:
+    def __init__(
+        self, *, interval: float | str = 10, targets: Any = None, patience: float | str = 20, down_to: int | None = None
+    ) -> None:
         super().__init__(interval=interval, targets=targets)
         self.patience_s = options.duration(self.family, "patience", patience, min_s=0.1, max_s=100)
         self._membership: Membership | None = None
-        self._left: dict[str, str] = {}
+        self._left: dict[str, list[str]] = {}
+        self._down_to = None if down_to is None else options.integer(self.family, "down_to", down_to, min=1, max=1000)
+        if self._down_to:
+            self.description = replace(self.description, undo="add the nodes again", nodes_min=self._down_to + 1)
 
     def meet(self, target: Target) -> None:
         """Binds the nemesis to a target. Raises `Unsupported` if the target's membership is fixed."""
@@ -75,33 +86,46 @@ class Members(Targeted):
         return unless_scheduled(source)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Counts the leaving node as down, because it serves no clients until it rejoins."""
-        return FaultImpact.holding([_one(draw, nodes)])
+        """Counts the leaving nodes as down, because they serve no clients until they rejoin."""
+        return FaultImpact.holding(self._leaving(draw, nodes))
+
+    def _leaving(self, draw: Mapping[str, Any], nodes: Sequence[str]) -> list[str]:
+        if self._down_to is None:
+            return [_one(draw, nodes)]
+        return list(dict.fromkeys([*resolve(draw, nodes), *reversed(nodes)]))[: max(len(nodes) - self._down_to, 0)]
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
-        node = _one(fault.draw, cluster.nodes)
-        resolved = {"nodes": [node]}
+        evidence: dict[str, Evidence] = {}
+        for node in self._leaving(fault.draw, cluster.nodes):
+            evidence[node] = await self._leave(cluster, fault, node)
+            if evidence[node].status is not Status.APPLIED:
+                break
+        left = [node for node, one in evidence.items() if one.status is not Status.SKIPPED]
+        return Injection({"nodes": left or list(evidence)}, evidence)
+
+    async def _leave(self, cluster: Cluster, fault: Fault, node: str) -> Evidence:
         before = await self._members_soon(cluster)
-        if why := _refusal(node, before, cluster.nodes):
-            return Injection(resolved, {node: Evidence(Status.SKIPPED, {"members": _plain(before)}, why)})
-        self._left[fault.id] = node  # recorded first, so that a partial change is also healed
+        if why := _refusal(node, before, self._down_to or max(LEAST, len(cluster.nodes) // 2 + 1), cluster.nodes):
+            return Evidence(Status.SKIPPED, {"members": _plain(before)}, why)
+        left = self._left.setdefault(fault.id, [])
+        left.append(node)  # recorded first, so that a partial change is also healed
         evidence = await self._change(cluster, node, self._target().leave, belongs=False)
         if evidence.status is Status.SKIPPED:
-            del self._left[fault.id]
-        return Injection(resolved, {node: evidence})
+            left.remove(node)
+        return evidence
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
-        node = self._left.get(fault.id)
-        if node is None:
-            return {}
-        evidence = await self._join(cluster, node)
-        if evidence.status is Status.APPLIED:
-            del self._left[fault.id]
-        return {node: evidence}
+        left, evidence = self._left.get(fault.id, []), {}
+        for node in list(left):
+            evidence[node] = await self._join(cluster, node)
+            if evidence[node].status is not Status.APPLIED:
+                break
+            left.remove(node)
+        return evidence
 
     async def teardown(self, cluster: Cluster) -> None:
         """Adds the removed nodes back to the cluster. Raises `HarnessError` if a node cannot rejoin."""
-        out = list(dict.fromkeys(self._left.values()))
+        out = list(dict.fromkeys(node for left in self._left.values() for node in left))
         self._left.clear()
         for node in out:
             evidence = await self._join(cluster, node)
@@ -194,11 +218,11 @@ def _one(draw: Mapping[str, Any], nodes: Sequence[str]) -> str:
     return drawn[_random.Random(draw["seed"] + 1).randrange(len(drawn))]
 
 
-def _refusal(node: str, members: set[str], nodes: Sequence[str]) -> str:
+def _refusal(node: str, members: set[str], least: int, nodes: Sequence[str]) -> str:
     if node not in members:
         return "it is not a member"
     left = len(members) - 1
-    if left < LEAST or 2 * left <= len(nodes):
+    if left < least:
         return f"only {left} of {len(nodes)} nodes would remain members"
     return ""
 

@@ -1,4 +1,4 @@
-"""The schedules for what a deployment does to a system: a process dies, an address changes, a network splits.
+"""The schedules for the faults of a deployment: a process dies, an address changes, a network splits, nodes join.
 
 Each suits only the roles that were seen to depend on what it disturbs.
 """
@@ -9,7 +9,7 @@ from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.contracts.abilities import IN_RECOVERY
 from splitbrain.harness.contracts.workload import LOST_UPDATES, LOST_WRITES, STALE_READS
 from splitbrain.harness.plans.plan import PluginSpec
-from splitbrain.harness.plans.variations import STALLS
+from splitbrain.harness.plans.variations import LATENCY, STALLS
 from splitbrain.harness.search.schedule import (
     RATES,
     Conditions,
@@ -34,6 +34,12 @@ _SCRIPT_S_MAX = 60.0
 _AIMING = "200ms"
 """The longest wait of a kill for a write. A node under load makes several in that time."""
 
+_YOUNG_S = 6.0
+"""A group may refuse to change until its members have been connected for a while. In etcd, that takes 5 s."""
+
+_JOINING_S = 8.0
+"""The time for which the load goes on after the first join has begun. Two joins, each with a start, fit into it."""
+
 _RECOVERIES = 4
 """The crashes in one run of `race-in-recovery`. A recovery has a few file calls, and each hold takes one of them."""
 
@@ -50,6 +56,7 @@ def deployment_schedules(subject: Subject) -> list[Schedule]:
         *(_dying_process(subject, role) for role in with_workers),
         *_new_addresses(subject),
         *_split_roles(subject),
+        *(_joining_members(subject, group) for group in subject.groups if _is_possible(subject, _shrinking(group, 1))),
         *(_race_in_recovery(subject, role) for role in with_workers if _aim_at_write(subject, role)),
     ]
 
@@ -121,6 +128,25 @@ def _split_roles(subject: Subject) -> list[Schedule]:
 
 def _split(roles: Sequence[str]) -> PluginSpec:
     return within(roles, "partition", targets=["primaries", "primaries", "minority"], others="either-side")
+
+
+def _joining_members(subject: Subject, group: Sequence[str]) -> Schedule:
+    """Lets a group grow from one or two members under a load: writes that a newcomer misses, or that it helps to lose.
+
+    Slow links stretch each join over many writes, and a variant of the target makes the newcomers need a snapshot.
+    """
+    shrinking = _shrinking(group, down_to=subject.first_or_any((1, 2)))
+    return ScriptedSchedule(
+        "joining-members",
+        in_turn([Step(shrinking, _WORKING_S, after_s=_YOUNG_S)]),
+        load=Load(rates=(50, 100), crowds=0, symptom=LOST_WRITES),
+        conditions=Conditions(nodes=(USUAL_NODES,), slow=[LATENCY], is_harsh=True),
+        afterwards_s=_JOINING_S,
+    )
+
+
+def _shrinking(group: Sequence[str], down_to: int) -> PluginSpec:
+    return within(group, "membership", targets="followers", down_to=down_to)
 
 
 def _race_in_recovery(subject: Subject, role: str) -> Schedule:
