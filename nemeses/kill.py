@@ -13,10 +13,10 @@ from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.basics import options
-from splitbrain.harness.basics.errors import Unsupported, UsageError
+from splitbrain.harness.basics.errors import Unsupported
 from splitbrain.harness.contracts.abilities import NEW_ADDRESS, ONE_PROCESS, REPLACED, WAITED_S
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.nemesis import ROTATION
+from splitbrain.harness.contracts.nemesis import Source
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.history.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
@@ -58,9 +58,8 @@ class Kill(Stopping):
     ) -> None:
         super().__init__(interval=interval, targets=targets, when=when, aim=aim)
         self._kills_one = options.choices(self.family, "processes", [processes], ("all", "one")) == ("one",)
-        self._moves = options.choices(self.family, "address", [address], ("same", "new")) == ("new",)
-        if self._kills_one and (self._moves or when == ROTATION):
-            raise UsageError("kill: `address: new` and `when: rotation` stop whole nodes; remove `processes: one`")
+        [address] = options.choices(self.family, "address", [address], ("same", "new"))
+        self._moves = address == "new" and not self._kills_one
         if self._kills_one:
             self.needs |= {ONE_PROCESS}
             effects = {Effect.RESTARTS, Effect.EXCUSES_EXIT}  # a parent may rightly exit with its child
@@ -70,6 +69,10 @@ class Kill(Stopping):
             self.description = replace(self.description, undo="restart with another address")
         self._system: System
         self._fixed: Mapping[str, str] = {}
+
+    def unused_options(self, source: Source) -> Mapping[str, str]:
+        unused = {"address": "with `processes: one`, which leaves the node where it is"} if self._kills_one else {}
+        return {**super().unused_options(source), **unused}
 
     def meet_system(self, system: System) -> None:
         self._system = system

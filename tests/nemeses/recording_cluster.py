@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.abilities import (
     Interception,
 )
 from splitbrain.harness.contracts.aimed_faults import Aim
-from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.system import CommandService, System
 from splitbrain.harness.contracts.target import OperatorCommand, Successor, Target
 from splitbrain.harness.contracts.workload import demand_on
 from splitbrain.harness.faults.schedules import board_of
@@ -60,6 +60,10 @@ class _Cluster:
 
     async def intercept(self, fault: str, links: Any, how: Interception) -> None:
         self.calls.append((links, replace(how, patience_s=0, until=None) if how.until else how))
+
+    async def hold_thread(self, nodes: list[str], seed: int, wait_s: float) -> Mapping[str, Evidence]:
+        self.calls.append((nodes, seed, wait_s))
+        return {nodes[0]: Evidence(Status.APPLIED, {"call": "rename", "file": "lock"})}
 
     async def corrupt(self, nodes: list[str], corruption: contracts.Corruption) -> Mapping[str, Evidence]:
         self.calls.append((nodes, corruption.kind, _damaged(corruption)))
@@ -110,6 +114,7 @@ def _hanging_command(name: str) -> OperatorCommand:
 
 _STUCK = SimpleNamespace(
     name="stuck",
+    service=CommandService(lambda *_: (), (), ()),
     node_ready=_hang,
     upgraded=lambda: TARGET,
     membership=SimpleNamespace(members=_all_nodes, leave=_all_nodes, join=_all_nodes),
@@ -156,6 +161,7 @@ async def _effects(nemesis: Any, source: str, seed: int) -> list[Any]:
         nemesis.block_of(fault.id)
     injection = await nemesis.inject(cluster, fault)
     during = [injection.resolved.get("nodes"), demand_on(cluster).factor, board_of(cluster).gap_s]
+    during.append(nemesis.toll(NODES, draw).down)
     await nemesis.heal(cluster, fault)
 
     upgrade = [nemesis.version, nemesis.packages, nemesis.faults_max]

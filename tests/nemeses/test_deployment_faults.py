@@ -14,6 +14,8 @@ from splitbrain import Outcome, UsageError, Verdict
 from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.clusters.programs.children import Child, victim
 from splitbrain.harness.contracts.system import System, SystemNode
+from splitbrain.harness.history.faults import fault_spans
+from splitbrain.harness.history.operation import Type
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.nemesis_options import aimed
 from splitbrain.harness.plans.plan import Plan, PluginSpec
@@ -196,6 +198,21 @@ def test_a_split_role_has_each_other_role_on_both_sides() -> None:
         assert far & set(roles["db"]) == {"d1", "d3"}
         assert all(far & set(roles[role]) and set(roles[role]) - far for role in ("app", "cache"))
         assert all(set(drops[node]) == set(system.names) - far for node in far)
+
+
+@pytest.mark.system
+@needs_supervisor
+def test_a_caller_on_the_side_of_a_split_node_still_reaches_it(tmp_path: Path) -> None:
+    target = behind("proxy", "store1", spare=[])
+    for role in target["roles"].values():
+        role["count"] = 2
+    split = {"lasts": "2s", "partition": {"roles": ["store"], "targets": ["store1"], "others": "either-side"}}
+    outcome = run(tmp_path, target, split, time=4, concurrency=4)
+    assert outcome.verdict is Verdict.PASS, (outcome.problem, outcome.claims)
+    [span] = fault_spans(outcome.history)
+    [near] = {"proxy1", "proxy2"} - set(span.resolved["drops"]["store1"])
+    during = [op for op in outcome.history if span.start_ns + 10**8 < op.time < span.end_ns and op.type is Type.OK]
+    assert span.applied and {op.node for op in during} == {near}
 
 
 def test_a_split_needs_another_role() -> None:

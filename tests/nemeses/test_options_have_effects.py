@@ -24,7 +24,7 @@ FAMILIES = [
 ]
 
 _KIND = {"caller": "n1", "callee": "n2", "request": "COMMIT"}
-_SAMPLES = (True, "300ms", 0.7, 7, "2mbit", "KILL", "n1", "compact", ["n1"], _KIND, [_KIND | {"hits": {}}])
+_SAMPLES = (True, "300ms", 0.7, 7, "2mbit", "KILL", "n1", "compact", ["n1"], _KIND, [_KIND | {"hits": {}}], 2)
 """Values to try beside those of the docstrings. An option that accepts none of either needs an example there."""
 
 _SEEDS = 16
