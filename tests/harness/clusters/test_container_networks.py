@@ -84,3 +84,30 @@ def test_containers_see_their_networks_as_in_docker(tmp_path: Path, monkeypatch:
     for node, probes in EXPECTED.items():
         lines = (outcome.folder.path / "logs" / node / f"command-{node}.log").read_text().splitlines()
         assert dict(zip(probes, lines, strict=False)) == probes
+
+
+@pytest.mark.system
+@needs_namespaces
+def test_a_container_returns_under_its_name_with_another_address(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    script = images.entry("probe.pl", Path(__file__).with_name("network_probe.pl").read_bytes())
+    image = images.oci_archive(tmp_path / "image.tar", images.programs("perl"), images.layer([script]))
+    services = {
+        "db": {"image": image, "command": [*PROBE, "serve", "5432"], "environment": {"ANSWER": "db"}},
+        "web": {"image": image, "command": ["perl", "-e", "gethostbyname 'db' while sleep 1"]},
+    }
+    probes = ["tcp('db', 5432)", "join '.', unpack 'C4', address('db')"]
+    tests = [
+        {"node": "web", "name": "load", "when": "once", "command": ["perl", "-e", "sleep 4"]},
+        {"node": "web", "name": "web", "when": "final", "command": [*PROBE, "probe", *probes]},
+    ]
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, "x-splitbrain": {"test": tests}}))
+
+    move = {"at": "2s", "lasts": "50ms", "kill": {"targets": ["db"], "address": "new"}}
+    outcome = splitbrain.run(str(tmp_path / "compose.yaml"), runs=tmp_path, time=4, settle=0, seed=1, script=[move])
+    moved = outcome.faults[0]["nodes"]["db"]["measured"]
+    assert moved["address"] != moved["former_address"]
+    lines = (outcome.folder.path / "logs" / "web" / "command-web.log").read_text().splitlines()
+    assert lines[:2] == ["db", moved["address"]]
