@@ -116,7 +116,8 @@ class Processes(contracts.Processes):
             return Evidence(Status.SKIPPED, why="the node had no child process")
         measured = {"program": killed.program, "pid": killed.pid}
         known = {child.serial for child in children}
-        for _ in range(round(wait_s / POLL_S)):
+        deadline_ns = self.now() + wait_s * 1e9
+        while self.now() < deadline_ns:
             await asyncio.sleep(POLL_S)
             if self.states()[node] == STOPPED:
                 break
@@ -154,9 +155,9 @@ class Processes(contracts.Processes):
         evidence = dict.fromkeys(nodes, Evidence(Status.SKIPPED, why="another fault holds a thread of this node"))
         armed = [node for node in check_nodes(self.nodes, nodes) if self._control.ask("hold-arm", node=node, seed=seed)]
         evidence |= dict.fromkeys(armed, Evidence(Status.SKIPPED, why="the node made no file call of a recovery"))
-        held = None
+        held, deadline_ns = None, self.now() + wait_s * 1e9
         try:
-            for _ in range(round(wait_s / POLL_S)):
+            while self.now() < deadline_ns:
                 await asyncio.sleep(POLL_S)
                 for node in armed:
                     if call := self._control.ask("hold-hit", node=node):
