@@ -29,6 +29,7 @@ from splitbrain.harness.documents.campaign import (
 )
 from splitbrain.harness.explaining.records import joined
 from splitbrain.harness.search.candidates import TOO_HARSH, Account, Outcome, State, Tally, accounts, outcomes
+from splitbrain.harness.search.deployment_schedules import VARIANTS_IN_WORDS
 from splitbrain.harness.search.experiments import Disturbance, Experiment, PlaceKind
 from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.recorded_run import Run
@@ -178,6 +179,8 @@ def _untried(found: CampaignDocument, coverage: Coverage, missing: Sequence[str]
     """Yields the widest gaps first. The faults of the line `missing` are not named again."""
     if faults := _without(coverage.untried_faults, missing):
         yield _faults_in_words(faults)
+    if variants := _untried_variants(found, coverage):
+        yield ", ".join(variants)
     if traits := [trait for account in found["experiments"].values() for trait in account.get("untried_traits", ())]:
         yield f"a load with {joined(traits)}"
     if coverage.untried_claims:
@@ -191,6 +194,14 @@ def _untried(found: CampaignDocument, coverage: Coverage, missing: Sequence[str]
         yield "other timings and combinations of these faults"
     if coverage.too_harsh:
         yield f"{_faults_in_words(coverage.too_harsh)}, which are too harsh for claims about time"
+
+
+def _untried_variants(found: CampaignDocument, coverage: Coverage) -> list[str]:
+    """Names the faults of a deployment that no run has tried, although one has tried their family."""
+    experiments = [one for account in found["experiments"].values() for one in account["each"]]
+    tried = {one["variant"] for one in experiments if one["state"] != State.UNTRIED.value}
+    planned = {one["variant"] for one in experiments if one["family"] in coverage.tried}
+    return [words for variant, words in VARIANTS_IN_WORDS.items() if variant in planned - tried]
 
 
 def one_line(essentials: Iterable[tuple[str, str]]) -> str:

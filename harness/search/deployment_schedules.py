@@ -22,6 +22,17 @@ from splitbrain.harness.search.schedule import (
 )
 from splitbrain.harness.search.scripts import USUAL_NODES, Step, Subject, divided, duration_s, in_turn, within
 
+ONE_PROCESS, NEW_ADDRESS = "one process", "new address"
+
+VARIANTS_IN_WORDS = {
+    ONE_PROCESS: "kills of one process",
+    NEW_ADDRESS: "restarts with another address",
+    "split-role": "partitions within a role",
+    "joining-members": "members that join",
+    "race-in-recovery": "pauses within a recovery",
+}
+"""The variants of these faults in the account. None of them stands for the usual fault of its family."""
+
 _DOWNTIME_S = 0.05
 """A crash does its damage at once."""
 
@@ -79,7 +90,7 @@ def _dying_process(subject: Subject, role: str) -> Schedule:
     """
     targets, aim = subject.first_or_any(("primaries", "one")), _aim_at_write(subject, role)
     kills = [within([role], "kill", targets=targets, processes="one", **options) for options in ({}, aim, aim)]
-    steps = [Step(kill, _DOWNTIME_S, "one process", after_s=_WORKING_S + subject.restart_s) for kill in kills]
+    steps = [Step(kill, _DOWNTIME_S, ONE_PROCESS, after_s=_WORKING_S + subject.restart_s) for kill in kills]
     return ScriptedSchedule(
         "one-process",
         in_turn(steps),
@@ -96,7 +107,7 @@ def _new_addresses(subject: Subject) -> list[Schedule]:
     called = [role for role in subject.crashing_roles if role in subject.profile.called]
     moves = [fault("kill", targets=[node], address="new") for role in called for node in subject.system.roles[role]]
     after_s = _WORKING_S + subject.restart_s
-    blocks = [[Step(move, _DOWNTIME_S, "new address", after_s)] for move in moves if _is_possible(subject, move)]
+    blocks = [[Step(move, _DOWNTIME_S, NEW_ADDRESS, after_s)] for move in moves if _is_possible(subject, move)]
     run_s = subject.script_s(RATES[0], _SCRIPT_S_MAX, restarts=len(blocks))
     return [
         ScriptedSchedule(

@@ -50,6 +50,7 @@ class Essential:
         "lost-requests",
         "load",
         "claim",
+        "deployment",
         "majority",
     ]
     text: Text

@@ -24,6 +24,7 @@ from splitbrain.harness.plans.factories import make
 from splitbrain.harness.search import load_traits
 from splitbrain.harness.search.candidates import claimed_families
 from splitbrain.harness.search.chooser import required_claims
+from splitbrain.harness.search.deployment_schedules import NEW_ADDRESS, ONE_PROCESS
 from splitbrain.harness.search.measuring import workloads_of
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import FIRST_RUNS, Essential
@@ -65,6 +66,7 @@ def checklist(space: SearchSpace, profile: Profile, runs: Sequence[Run]) -> list
         *_lost_messages(subject, runs),
         _partition(subject, runs),
         *_other_loads(subject, runs),
+        *([essential] for essential in _deployment_faults(subject, roles, runs)),
     ]
     for workload in _further_workloads(space):  # it may have code and files of its own
         choices.append(_with_workload(workload, _contention(subject)))
@@ -246,6 +248,19 @@ def _partition(subject: Subject, runs: Sequence[Run]) -> Iterator[Essential]:
         if subject.profile.has_elections and _has_clients(subject):
             yield Essential("fault", "a partition until a failover", "partition", variant=UNTIL_A_FAILOVER)
         yield Essential("fault", "a partition", "partition")
+
+
+def _deployment_faults(subject: Subject, roles: Sequence[str], runs: Sequence[Run]) -> Iterator[Essential]:
+    """Yields the death of one worker and a new address, for each role that has workers or is called by its name.
+
+    A run that has aimed at one in vain shows that it does not apply, as when callers know the address without a lookup.
+    """
+    for role in roles:
+        for variant, text in ((ONE_PROCESS, "a kill of one process"), (NEW_ADDRESS, "a change of the address")):
+            essential = Essential("deployment", text, "kill", _named(subject, role), variant)
+            completed = [run for run in runs if run.ops and not (run.is_broken or run.failures)]
+            if has_hit(essential, completed) or not has_place(essential, completed):
+                yield essential
 
 
 def _further_workloads(space: SearchSpace) -> list[str]:

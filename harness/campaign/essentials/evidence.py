@@ -14,6 +14,7 @@ from splitbrain.harness.contracts.abilities import CLIENTS
 from splitbrain.harness.contracts.aimed_faults import is_in_start
 from splitbrain.harness.documents.campaign import EssentialDocument
 from splitbrain.harness.search.candidates import Outcome, outcomes
+from splitbrain.harness.search.deployment_schedules import VARIANTS_IN_WORDS
 from splitbrain.harness.search.experiments import Disturbance, PlaceKind
 from splitbrain.harness.search.record import Essential, Record
 from splitbrain.harness.search.recorded_run import Run
@@ -107,7 +108,8 @@ def _judged_hits(essential: Essential, run: Run) -> dict[Disturbance, int]:
 def _is_instance(essential: Essential, disturbance: Disturbance) -> bool:
     family, variant, place = disturbance
     has_role = not essential.role or essential.role in place.roles
-    if family != essential.family or essential.variant not in ("", variant):
+    has_variant = variant == essential.variant or not (essential.variant or variant in VARIANTS_IN_WORDS)
+    if family != essential.family or not has_variant:
         return False
     match essential.kind:
         case "first-runs":

@@ -14,6 +14,7 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search import catalogue, effects, load_traits, measuring, scripts, sweeps
 from splitbrain.harness.search.candidates import Candidate, Candidates
 from splitbrain.harness.search.catalogue import UNSYNCED
+from splitbrain.harness.search.deployment_schedules import deployment_schedules
 from splitbrain.harness.search.drafts import Draft, drafts
 from splitbrain.harness.search.measuring import FirstPlan, Intent
 from splitbrain.harness.search.open_sweeps import CrashSweeps
@@ -107,6 +108,8 @@ def _shared_run(essential: Essential) -> object:
         return STOPS
     if essential.kind in ("crash-points", "claim"):
         return essential.kind, essential.family, essential.workload
+    if essential.kind == "deployment":  # one script moves several roles
+        return essential.variant
     return essential
 
 
@@ -182,6 +185,10 @@ def _schedules(subject: Subject, essentials: Sequence[Essential]) -> Iterator[_G
             schedules = [sweeps.lost_requests(subject)]
         case "majority":
             schedules = [sweeps.damaged_majority(subject, essential.role, essential.outcomes)]
+        case "deployment":
+            schedules = [
+                schedule for schedule in deployment_schedules(subject) if _aims_at(subject, schedule, essential)
+            ]
         case "load":
             schedules = [_restart_with_traits(essential)]
         case "claim":
@@ -191,6 +198,13 @@ def _schedules(subject: Subject, essentials: Sequence[Essential]) -> Iterator[_G
         case _:
             schedules = [_of_fault(subject, essentials, is_harsh) for is_harsh in (True, False)]
     yield from (schedule for schedule in schedules if not isinstance(schedule, TrialSchedule))
+
+
+def _aims_at(subject: Subject, schedule: Schedule, essential: Essential) -> bool:
+    """Returns whether a run of a schedule aims at the variant and the role of an essential."""
+    own = (draft for draft in drafts(subject.space, schedule, subject.random) if not draft.has_stand_in)
+    aims = (aim for draft in own for aim in effects.aims_of(subject.space, subject.profile, draft).disturbances)
+    return any(aim.variant == essential.variant and essential.role in ("", *aim.place.roles) for aim in aims)
 
 
 def _restart_with_traits(essential: Essential) -> _Generated:

@@ -158,6 +158,17 @@ def test_a_partial_write_of_one_replica_is_repeated_on_all_before_they_restart()
     assert len(losses) == 3
 
 
+@pytest.mark.system
+def test_a_role_with_workers_loses_one_unless_a_run_has_found_none() -> None:
+    profile = seen(with_workers=["db"])
+    [essential] = [essential for essential in checklist(shop(), profile, ()) if essential.kind == "deployment"]
+    assert {entry.options["processes"] for entry in plan_for(shop(), profile, "deployment").script} == {"one"}
+    of_one = Disturbance("kill", "one process", Place(PlaceKind.ROLE, "db"))
+    assert [is_done(wanted, [run_with([of_one])]) for wanted in (essential, KILL)] == [True, False]
+    in_vain = ran(verdict=UNSURE, ops=9, attempt=Attempt(faults=(FaultCount.of(of_one, is_aimed=True),)))
+    assert essential not in checklist(shop(), profile, [in_vain])
+
+
 def test_a_failover_behind_an_application_takes_away_the_member_that_it_calls() -> None:
     assert at_primary(shop(), seen(called_member="db"), "partition").options == {"targets": ["db"]}
 

@@ -1,4 +1,4 @@
-//! The outcomes of a power loss: the kinds of state that a sweep tries in turn. See `docs/crash-points.md`.
+//! The outcomes of a power loss: the kinds of state that a sweep tries in turn. See `docs/faults.md#crash-points`.
 //!
 //! An outcome only selects among the states that `power` and `damage` allow, so none is ever impossible. Listing the
 //! outcomes reads no file, and may therefore list two that leave the same bytes.
