@@ -23,7 +23,6 @@ from splitbrain.harness.verdicts import attempts
 from splitbrain.harness.verdicts.attempts import Attempt, Reply, function_of
 from splitbrain.harness.verdicts.coverage import true_refusals
 from splitbrain.harness.verdicts.recovery import Counts, Shortfall, injected_faults
-from splitbrain.harness.verdicts.rule import TRIED
 
 SAMPLE_MAX = 2000
 """The most requests that a run compares at a time. More would only cost time."""
@@ -169,9 +168,9 @@ class RecordedLoad:
 
     @cached_property
     def starved(self) -> set[str]:
-        """The kinds that were often tried before the faults, and never served."""
+        """The kinds that were tried several times before the faults, and never served. A rare kind has few tries."""
         kinds = self._kinds_before.items()
-        return {kind for kind, own in kinds if len(own) >= TRIED and all(request.has_failed for request in own)}
+        return {kind for kind, own in kinds if len(own) >= PROBES_MIN and all(request.has_failed for request in own)}
 
     @cached_property
     def _kinds_before(self) -> Mapping[str, list[Request]]:

@@ -125,8 +125,11 @@ def test_a_broken_store_never_passes(
     store = {"effect": effect, "extent": extent, "beginning": beginning}
     # Without a fault, the load is not compared, and a lock that it cannot release justifies the refusal of the probes.
     stays_held = (effect, beginning, workload) == ("declines", "requests", "lock") and "key" in extent
-    expect = expectations(workload, has_bound and effect != "diverges" and not stays_held)
-    is_rare = beginning == "cut-off" or extent == "node-key"  # few requests meet the defect
+    # Once the item has sold out, its refusals are true. Only the claim about the data still shows the earlier ones.
+    sells_out = (effect, extent, workload) == ("declines", "key-writes", "checkout")
+    expect = expectations(workload, has_bound and effect != "diverges" and not (stays_held or sells_out))
+    has_idle_nodes = (extent, workload) == ("busy-reads", "shop")  # they would serve reads, and only shed load
+    is_rare = beginning == "cut-off" or extent == "node-key" or has_idle_nodes  # few requests meet the defect
     busier = {"concurrency": 9 if beginning == "cut-off" else 3, "options": {"rate": 100}} if is_rare else {}
     for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, patience=PATIENCE_S, **busier):
         assert claim.verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE), claim.id
