@@ -11,6 +11,7 @@ from splitbrain.harness.basics.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.client import Client, Endpoint, Failed, Indeterminate, SyncClient
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.excuse import Excuse
 from splitbrain.harness.contracts.protocol import WireProtocol
 from splitbrain.harness.contracts.system import CommandService, System
 from splitbrain.harness.contracts.target import Copies, Membership, OperatorCommand, ReadReplica, Target
@@ -48,12 +49,15 @@ class Database(Target):
     expected_exits: Sequence[str] = ()
     dropped_claims: Sequence[str] = ()
     claim_basis: str = ""
+    excuses: Sequence[Excuse] = ()
     build: Callable[[], None] = lambda: None
 
     def __post_init__(self) -> None:
         self.workloads = self.protocol.workloads
         self.large_values = self.protocol.large_values
         self.isolation = self.protocol.isolation
+        self.ideals = self.protocol.ideals
+        self.excuses = self.excuses or self.protocol.excuses
         self.own_copies = self._own_copies if self.protocol.own_copies else None
         self.workload = self.workloads[0]
 

@@ -7,6 +7,7 @@ from socket import socket
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.harness.basics.plugins import NO_ENTRIES
+from splitbrain.harness.contracts.excuse import Excuse, Ideals
 from splitbrain.harness.contracts.target import AskPosition, Copies
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.history.events import Form, Variation
@@ -92,6 +93,12 @@ class WireProtocol:
 
     claim_basis: str = ""
     """The product and the settings from which `claims` follows."""
+
+    ideals: Ideals = NO_ENTRIES
+    """See `Target.ideals`."""
+
+    excuses: Sequence[Excuse] = ()
+    """See `Target.excuses`."""
 
     server_names: ClassVar[Sequence[str]] = ()
     """Shell patterns by which `splitbrain new target --from` recognizes the servers.

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, Self, runtime_checkabl
 from splitbrain.harness.basics.plugins import NO_ENTRIES
 from splitbrain.harness.contracts.client import CLIENT_FIELD, Endpoint, Failed, SentRequest
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.excuse import Excuse, Ideals
 from splitbrain.harness.contracts.system import Layout, PlacedCommand, Service
 from splitbrain.harness.history.events import Form, Variation
 from splitbrain.harness.history.faults import nemesis_ops
@@ -219,6 +220,12 @@ class Target:
 
     claim_basis: str = ""
     """The product and the settings from which the claims follow. A run prints them if one of the claims fails."""
+
+    ideals: Ideals = NO_ENTRIES
+    """What users expect of each workload. A campaign reports a violation that no claim forbids as a surprise."""
+
+    excuses: Sequence[Excuse] = ()
+    """The vendor's reasons for promising less than the `ideals`. A campaign tests them first."""
 
     dropped_claims: Sequence[str] = ()
     """The default claims that the target does not make."""

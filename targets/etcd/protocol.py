@@ -10,6 +10,7 @@ from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import duration, flag
+from splitbrain.harness.contracts.excuse import Excuse, Ideals
 from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Copies
@@ -148,6 +149,36 @@ def term_led(status: Mapping[str, Any]) -> int:
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "disk", "limits", "power", "membership")
 """The faults under which etcd must keep its guarantees. etcd does not promise to survive `corruption`."""
 
+_IDEALS: Ideals = {
+    "register": ["linearizable"],
+    "append": ["strict-serializable"],
+    "set": [{"set-full": {"linearizable": True}}],
+    "lock": ["linearizable"],
+    "watch": ["watches"],
+    "fenced-lock": ["fencing"],
+}
+
+_STALE_READS = Excuse(
+    "a node serves serializable reads from its own state", "use linearizable reads", "register", ("partition",)
+)
+_UNFENCED_WRITES = Excuse(
+    "the holder of a lock does not notice that its lease has expired, and may go on writing",
+    "send the lock's revision with each write, and reject older ones (the client's option `fencing: true`)",
+    "fenced-lock",
+)
+_EXPIRING_LOCKS = Excuse(
+    "a lock is released when its lease expires, even if its holder is alive",
+    "guard each resource with a fencing token",
+    "lock",
+    ("partition", "pause"),
+)
+
+_EFFECTS = {
+    _STALE_READS: "allow stale reads",
+    _UNFENCED_WRITES: "leave out the workload `fenced-lock`",
+    _EXPIRING_LOCKS: "leave out the workload `lock`",
+}
+
 
 class Etcd(WireProtocol):
     """etcd 3.4 and later, through its JSON gateway.
@@ -171,6 +202,7 @@ class Etcd(WireProtocol):
     starts_empty = True
     large_values = ("register",)
     prefix = "splitbrain/"
+    ideals = _IDEALS
 
     def __init__(
         self,
@@ -191,8 +223,14 @@ class Etcd(WireProtocol):
         terms = terms_of(NAME, accepted, ETCD)
         self.claims = terms.limit(self._promises())
         self.claim_basis = terms.basis
-        stale = reason("allow stale reads", "a node serves serializable reads from its own state")
-        self.claim_reasons = [stale, *terms.reasons] if self.serializable else terms.reasons
+        waived = {
+            _STALE_READS: self.serializable,
+            _UNFENCED_WRITES: not self.fencing,
+            _EXPIRING_LOCKS: self.lease_s is not None,
+        }
+        own = [excuse for excuse, is_waived in waived.items() if is_waived]
+        self.excuses = [*own, *terms.excuses]
+        self.claim_reasons = [*(reason(_EFFECTS[excuse], excuse.promise) for excuse in own), *terms.reasons]
         # The workloads with a claim come first, so that the default one has a claim.
         self.workloads = list(dict.fromkeys((*(claim["workload"] for claim in self.claims), *CLIENTS)))
 

@@ -100,6 +100,8 @@ class Kafka(WireProtocol):
         self.claims = self._claims(terms)
         self.claim_reasons = [*terms.reasons, *terms.explained(Trait.NO_COORDINATORS)]
         self.claim_basis = terms.basis
+        self.ideals = {"log": ["log"]} | ({} if terms.has(Trait.NO_COORDINATORS) else {"stream": ["stream"]})
+        self.excuses = terms.excuses
         self._partitions = 1
         self._applications: Applications | None = None
 

@@ -16,6 +16,7 @@ from splitbrain.checkers.replica_reads import Level
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import choices, flag, integer
 from splitbrain.harness.contracts.client import Client
+from splitbrain.harness.contracts.excuse import Excuse, Ideals
 from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import OUTDATED_PROBE, AskPosition, Copies, Position
@@ -143,6 +144,8 @@ class Mongodb(WireProtocol):
         self.claims = self._claims()
         self.claim_reasons = self._claim_reasons()
         self.claim_basis = self._terms.basis
+        self.ideals = self._ideals()
+        self.excuses = self._excuses()
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
@@ -170,6 +173,26 @@ class Mongodb(WireProtocol):
         if faults != FAULTS:
             claims += [_claim(workload, WORKS_AGAIN, FAULTS) for workload in self._of_the_primary]
         return without(claims, self._terms.damaging)
+
+    def _ideals(self) -> Ideals:
+        """A transaction is expected to read from a snapshot only if the clients ask for one."""
+        level = "snapshot-isolation" if self.concerns.read == "linearizable" else "read-committed"
+        return {
+            "register": ["linearizable"],
+            "set": [{"set-full": {"linearizable": False}}],
+            "append": [level, {"lost_writes": 0}],
+            **({REPLICA_READS: [{REPLICA_READS: {"level": "prefix"}}]} if self._replica_level else {}),
+        }
+
+    def _excuses(self) -> Sequence[Excuse]:
+        excuses = self._terms.excuses
+        if self._is_replicated and self.concerns.read != "linearizable":
+            promise = "only the read concern `linearizable` rules out stale reads"
+            excuses.append(Excuse(promise, "use that read concern", "register", ("partition",)))
+        elif self._is_replicated and not self._lossless_faults:
+            promise = "a transaction reads from a snapshot only if it commits with the write concern `majority`"
+            excuses.insert(0, Excuse(promise, "use that write concern", "append", ("partition",)))
+        return excuses
 
     def _claim_reasons(self) -> Sequence[str]:
         reasons = []

@@ -24,6 +24,7 @@ from splitbrain.targets.protocols.promise_rows import REPLICATION
 from splitbrain.targets.protocols.request_errors import NotSent, Unanswered
 from splitbrain.targets.protocols.sql_products import MARIADB
 from splitbrain.targets.sql import target
+from splitbrain.targets.sql.claims import excuses_of
 from splitbrain.targets.sql.session import REPEATABLE_READ, Session, despite_lost_commits
 from splitbrain.targets.sql.statements import tables as sql_tables
 from splitbrain.targets.sql.target import FAULTS, KnownSql, isolation_claims, terms_of
@@ -109,6 +110,7 @@ def galera(
         # A cluster that has lost its quorum may need an operator; see "Resetting the Quorum" in Galera's manual.
         dropped_claims=(WORKS_AGAIN,),
         claim_basis=terms.basis,
+        excuses=excuses_of(terms, "repeatable-read"),
     )
 
 

@@ -11,6 +11,7 @@ from splitbrain.targets.mysql.wire import DATABASE, USER, definite
 from splitbrain.targets.protocols import sql_products
 from splitbrain.targets.protocols.promise_rows import Trait
 from splitbrain.targets.sql import session, target
+from splitbrain.targets.sql.claims import excuses_of
 from splitbrain.targets.sql.session import LEVELS, READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE, promises_of
 from splitbrain.targets.sql.statements import tables as sql_tables
 from splitbrain.targets.sql.target import ALONE, KnownSql, isolation_claims, terms_of
@@ -98,6 +99,7 @@ def mariadb(
         nodes_needed=1,
         operator_commands=protocol.operator_commands(),
         claim_basis=terms.basis,
+        excuses=excuses_of(terms, chosen),
     )
 
 

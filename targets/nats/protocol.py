@@ -109,6 +109,8 @@ class Nats(WireProtocol):
         self.claims = terms.limit(LOSSLESS_CLAIMS)
         self.claim_reasons = terms.reasons
         self.claim_basis = terms.basis
+        self.ideals = {claim["workload"]: [claim["expect"]] for claim in LOSSLESS_CLAIMS}
+        self.excuses = terms.excuses
         self._names: Mapping[str, str | None] = {}
 
     @staticmethod

@@ -23,6 +23,7 @@ from splitbrain.targets.protocols.request_errors import NotSent
 from splitbrain.targets.protocols.sql_products import POSTGRESQL
 from splitbrain.targets.sql import target
 from splitbrain.targets.sql.access import Writers
+from splitbrain.targets.sql.claims import excuses_of
 from splitbrain.targets.sql.session import READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE, Dial, Session, promises_of
 from splitbrain.targets.sql.statements import Tables
 from splitbrain.targets.sql.statements import tables as sql_tables
@@ -216,6 +217,7 @@ def postgresql(
         reuse_disks=not replication.failover,  # the first node would give up its role when it starts again
         operator_commands=protocol.operator_commands(),
         claim_basis=terms.basis,
+        excuses=excuses_of(terms, chosen),
     )
 
 

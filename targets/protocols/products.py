@@ -45,6 +45,7 @@ def _leader_only(source: str) -> Row:
         loses=ANY_FAULT,
         says="a new leader may lack a record that only the old one has acknowledged",
         source=source,
+        remedy="set `acks: all`",
         advice="to allow no loss, set `acks: all`",
     )
 
@@ -80,6 +81,7 @@ KAFKA = Product(
             loses=POWER,
             says="brokers acknowledge a record before they sync it",
             source=f"{_KAFKA}#appvsosflush",
+            remedy="set the topic's `flush.messages = 1`",
             advice="to allow no loss, set the client's option `sync: always`",
         ),
         _leader_only(f"{_KAFKA}#producerconfigs_acks"),
@@ -116,6 +118,7 @@ REDPANDA = Product(
             damages=POWER,
             says="with write caching, which development mode turns on, a write is acknowledged while it is in memory",
             source=f"{_REDPANDA}/reference/rpk/rpk-redpanda/rpk-redpanda-mode/",
+            remedy="turn write caching off",
         ),
         Row(
             id="bypassed-fsync",
@@ -123,6 +126,7 @@ REDPANDA = Product(
             damages=POWER,
             says="development mode bypasses `fsync`",
             source=f"{_REDPANDA}/reference/rpk/rpk-redpanda/rpk-redpanda-mode/",
+            remedy="use production mode, without `--unsafe-bypass-fsync`",
             excuse="`--unsafe-bypass-fsync` or development mode",
         ),
         _leader_only(f"{_REDPANDA}/develop/produce-data/configure-producers/"),
@@ -164,6 +168,7 @@ MONGODB = Product(
             loses=CRASHES,
             says="a standalone server acknowledges such a write while it is only in memory",
             source=f"{_MONGODB_MANUAL}/reference/write-concern/",
+            remedy="use the write concern `majority`",
             advice=_MAJORITY_ADVICE,
         ),
         Row(
@@ -172,6 +177,7 @@ MONGODB = Product(
             loses=ANY_FAULT,
             says="MongoDB may roll back a write whose write concern is not `majority`",
             source=f"{_MONGODB_MANUAL}/core/replica-set-rollbacks/",
+            remedy="use the write concern `majority`",
             advice=_MAJORITY_ADVICE,
         ),
         Row(
@@ -180,6 +186,7 @@ MONGODB = Product(
             loses=CRASHES,
             says="a majority write is acknowledged before it is in any journal",
             source=f"{_MONGODB_MANUAL}/reference/write-concern/",
+            remedy="set `writeConcernMajorityJournalDefault: true`",
             advice="to allow no loss, set the client's option `journal: true`",
         ),
         Row(
@@ -188,6 +195,7 @@ MONGODB = Product(
             loses=CRASHES,
             says="without a journal, MongoDB returns to its last checkpoint",
             source=f"{_MONGODB_MANUAL}/core/journaling/",
+            remedy="set `storage.journal.enabled: true`",
         ),
         in_memory(f"{_MONGODB_MANUAL}/core/inmemory/"),
     ),
@@ -215,6 +223,7 @@ def _product(name: str, persistence: str) -> Product:
                 loses=CRASHES,
                 says="without an append-only file, the server returns to its last snapshot",
                 source=persistence,
+                remedy="set `appendonly yes` and `appendfsync always`",
                 advice="to allow no loss, set `appendonly yes` and `appendfsync always`",
             ),
             Row(
@@ -223,6 +232,7 @@ def _product(name: str, persistence: str) -> Product:
                 loses=CRASHES,
                 says="the server replies before it syncs, and may reply before it writes",
                 source=persistence,
+                remedy="set `appendfsync always`",
                 advice="to allow no loss, set `appendfsync always`",
             ),
             Row(
@@ -238,6 +248,7 @@ def _product(name: str, persistence: str) -> Product:
                 loses=CRASHES,
                 says="the server refuses `CONFIG GET`, and does not sync each write",
                 source=persistence,
+                remedy="set `appendonly yes` and `appendfsync always`",
             ),
             Row(
                 id="damaged-file",
@@ -274,6 +285,7 @@ RABBITMQ = Product(
             damages=POWER,
             says="a classic queue confirms a message before it syncs it",
             source="https://www.rabbitmq.com/blog/2025/01/17/how-are-the-messages-stored",
+            remedy="use quorum queues",
             unshown="the release that Debian ships still syncs a classic queue before it confirms",
         ),
         in_memory(),
@@ -303,6 +315,7 @@ LAVINMQ = Product(
             damages=POWER,
             says="before 2.9.0, LavinMQ confirms a message before it syncs it",
             source=_LAVINMQ_CHANGELOG,
+            remedy="upgrade to 2.9.0",
         ),
         Row(
             id="no-sync",
@@ -310,6 +323,7 @@ LAVINMQ = Product(
             damages=POWER,
             says="LavinMQ does not sync with `--no-sync`",
             source=_LAVINMQ_PERSISTER,
+            remedy="remove `--no-sync`",
             excuse="`--no-sync`",
         ),
         in_memory(),
@@ -348,6 +362,7 @@ NATS = Product(
             damages=POWER,
             says="NATS syncs its messages and its streams only at intervals, by default of two minutes",
             source=_JETSTREAM,
+            remedy="set `sync_interval: always`, which needs NATS 2.10",
             advice=_NATS_ADVICE,
         ),
         Row(
@@ -363,6 +378,7 @@ NATS = Product(
             damages=POWER,
             says="NATS does not sync each message, as is its default",
             source=_JETSTREAM,
+            remedy="set `sync_interval: always`",
             advice="if `sync_interval: always` is set, open the monitoring port so that the server can say so",
         ),
         in_memory(),
@@ -390,6 +406,7 @@ ZOOKEEPER = Product(
             damages=POWER,
             says="with `forceSync=no`, ZooKeeper does not sync its transaction log",
             source=f"{_ZOOKEEPER_GUIDES}/zookeeperAdmin.html#Unsafe+Options",
+            remedy="remove `forceSync=no`",
             excuse="`forceSync=no`",
         ),
         in_memory(),
@@ -417,6 +434,7 @@ CLICKHOUSE_KEEPER = Product(
             damages=POWER,
             says="the server does not sync its log",
             source=_KEEPER,
+            remedy="set `force_sync` to true",
         ),
         in_memory(),
     ),
@@ -441,6 +459,7 @@ ETCD = Product(
             damages=("power", "disk"),
             says="`--unsafe-no-fsync` disables `fsync`, also for the database file, and will cause data loss",
             source="https://etcd.io/docs/v3.6/op-guide/configuration/",
+            remedy="remove `--unsafe-no-fsync`",
             excuse="`--unsafe-no-fsync`",
         ),
         in_memory(),

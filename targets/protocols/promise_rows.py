@@ -145,6 +145,8 @@ class Row:
     """The vendor's statement, as a clause that can follow "because"."""
     source: str
     advice: str = OWN_CLAIMS
+    remedy: str = ""
+    """How to get the stronger guarantee, as a clause in the imperative."""
     excuse: str = ""
     """The setting that would explain an observation. Without that setting, the observation shows a defect."""
     unshown: str = ""
@@ -190,6 +192,7 @@ def in_memory(source: str = _TMPFS, *, recovers: bool = False) -> Row:
         says="a restart erases data that is stored in memory",
         source=source,
         advice="to test crashes, store the data on a disk",
+        remedy="store the data on a disk",
     )
 
 

@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Any
 
 from splitbrain.harness.basics.text import name_list
+from splitbrain.harness.contracts.excuse import Excuse
 from splitbrain.targets.protocols.products import UNKNOWN, product_of
 from splitbrain.targets.protocols.promise_rows import (
     CRASHES,
@@ -51,6 +52,8 @@ class _Concession:
     trait: Trait | None = None
     advice: str = OWN_CLAIMS
     excuse: str = ""
+    remedy: str = ""
+    source: str = ""
 
 
 @dataclass(frozen=True)
@@ -118,6 +121,26 @@ class Terms:
                 reasons.append(lost_under(_occasion(lost), cause, concession.advice))
         return [*warnings, *reasons]
 
+    @property
+    def excuses(self) -> list[Excuse]:
+        """An excuse for each row that predicts a loss of writes."""
+        excuses = (
+            Excuse(one.cause, one.remedy, faults=(*one.loses, *one.damages), source=one.source)
+            for one in self._concessions
+            if one.loses or one.damages
+        )
+        return list(dict.fromkeys(excuses))
+
+    def excuses_of_trait(self, trait: Trait, workload: str, faults: Sequence[str]) -> list[Excuse]:
+        """Returns an excuse for each row that gives a trait, which shows with the workload and one of the faults."""
+        own = (one for one in self._concessions if one.trait is trait)
+        return list(dict.fromkeys(Excuse(one.cause, one.remedy, workload, tuple(faults), one.source) for one in own))
+
+    def excuses_of_level(self, level: str, workload: str) -> list[Excuse]:
+        """Returns an excuse for each row by which an isolation level gives another model than that of its name."""
+        rows = filter(None, (_row_about(level, facts) for facts in self.servers.values()))
+        return list(dict.fromkeys(Excuse(row.says, row.remedy, workload, source=row.source) for row in rows))
+
     def explained(self, trait: Trait) -> list[str]:
         """Returns a sentence for each row that gives a trait."""
         return [
@@ -167,7 +190,8 @@ def _concessions_of(facts: Facts) -> list[_Concession]:
 
 def _certain(row: Row, facts: Facts) -> _Concession:
     evidence = _assignments(facts, row.when)
-    return _Concession(row.says, evidence, tuple(row.loses), tuple(row.damages), row.trait, row.advice, row.excuse)
+    faults = tuple(row.loses), tuple(row.damages)
+    return _Concession(row.says, evidence, *faults, row.trait, row.advice, row.excuse, row.remedy, row.source)
 
 
 def _uncertain(rows: Sequence[Row], facts: Facts, given_up: Collection[str]) -> Iterator[_Concession]:

@@ -68,6 +68,7 @@ def _innodb(
             damages=damages,
             says="InnoDB writes its log at each commit, but syncs it only once a second",
             source=variables,
+            remedy="set `innodb_flush_log_at_trx_commit = 1`",
         ),
         Row(
             id="log-written-each-second",
@@ -76,6 +77,7 @@ def _innodb(
             damages=damages,
             says="InnoDB writes its log only once a second",
             source=variables,
+            remedy="set `innodb_flush_log_at_trx_commit = 1`",
         ),
         Row(
             id="no-doublewrite",
@@ -83,6 +85,7 @@ def _innodb(
             damages=POWER,
             says="a page that was written only in part cannot be repaired",
             source=variables,
+            remedy="set `innodb_doublewrite = ON`",
         ),
         Row(
             id="commit-visible-before-sync",
@@ -90,12 +93,14 @@ def _innodb(
             trait=Trait.SHOWS_UNSYNCED,
             says="without a binary log, InnoDB shows a commit to readers before it is durable",
             source=code,
+            remedy="turn on the binary log, with `sync_binlog = 1`",
         ),
         Row(
             id="repeatable-read",
             isolation={"repeatable-read": "read-committed"},
             says="a write applies to the latest version of a row, and not to the version in the snapshot",
             source=isolation,
+            remedy="use `serializable`",
         ),
         Row(
             id="semisynchronous-timeout",
@@ -103,6 +108,7 @@ def _innodb(
             trait=Trait.UNRELIABLE_STANDBYS,
             says="the source stops waiting for its replicas after the timeout",
             source=semisynchronous,
+            remedy="raise `rpl_semi_sync_master_timeout` to an hour or more",
         ),
         Row(
             id="semisynchronous-without-replicas",
@@ -110,6 +116,7 @@ def _innodb(
             trait=Trait.UNRELIABLE_STANDBYS,
             says="the source stops waiting as soon as its replicas have disconnected",
             source=semisynchronous,
+            remedy="set `rpl_semi_sync_master_wait_no_slave = ON`",
         ),
         Row(
             id="semisynchronous-after-commit",
@@ -121,6 +128,7 @@ def _innodb(
             trait=Trait.SHOWS_UNCONFIRMED,
             says="readers see a commit before a replica has it, and a failover may then undo it",
             source=semisynchronous,
+            remedy="set the wait point to `AFTER_SYNC`",
             advice="to test the requested level, set the wait point to `AFTER_SYNC`",
         ),
         in_memory(),
@@ -155,6 +163,7 @@ MYSQL = Product(
             damages=POWER,
             says="this method omits syncs, and is meant only for tests of performance",
             source=_MYSQL_VARIABLES,
+            remedy="set `innodb_flush_method = fsync`",
         ),
         Row(
             id="no-redo-log",
@@ -162,6 +171,7 @@ MYSQL = Product(
             damages=CRASHES,
             says="a server that stops unexpectedly without its redo log refuses to start again",
             source=f"{_MYSQL}/innodb-redo-log.html#innodb-disable-redo-logging",
+            remedy="run `ALTER INSTANCE ENABLE INNODB REDO_LOG`",
             advice="to test crashes, run `ALTER INSTANCE ENABLE INNODB REDO_LOG`",
             unshown="only the documented answer is tested",
         ),
@@ -171,6 +181,7 @@ MYSQL = Product(
             damages=POWER,
             says="recovery rolls back the commits that the binary log has lost",
             source=f"{_MYSQL}/replication-options-binary-log.html#sysvar_sync_binlog",
+            remedy="set `sync_binlog = 1`",
         ),
         Row(
             id="replica-position-in-a-file",
@@ -195,6 +206,7 @@ MYSQL = Product(
             isolation=_AT_MOST_READ_COMMITTED,
             says="a group with several primaries ignores gap locks, and its manual recommends read committed",
             source=f"{_MYSQL}/group-replication-limitations.html",
+            remedy="use a single primary",
         ),
         Row(
             id="primary-with-a-backlog",
@@ -202,6 +214,7 @@ MYSQL = Product(
             trait=Trait.SERVES_DESPITE_BACKLOG,
             says="a new primary runs transactions while it still applies those of its predecessor",
             source=f"{_MYSQL}/group-replication-understanding-consistency-guarantees.html",
+            remedy="set `group_replication_consistency = BEFORE_ON_PRIMARY_FAILOVER`",
             advice=f"to test the requested level, set `{GROUP_CONSISTENCY} = BEFORE_ON_PRIMARY_FAILOVER`",
             unshown="only the documented answer is tested",
         ),
@@ -243,6 +256,7 @@ MARIADB = Product(
             damages=POWER,
             says="before 11.0, this method omits syncs",
             source=f"{_MARIADB_VARIABLES}#innodb_flush_method",
+            remedy="set `innodb_flush_method = fsync`",
         ),
         Row(
             id="unsynced-data-files",
@@ -250,6 +264,7 @@ MARIADB = Product(
             damages=POWER,
             says="InnoDB does not sync its data files, which is safe only on some file systems",
             source=f"{_MARIADB_VARIABLES}#innodb_doublewrite",
+            remedy="set `innodb_doublewrite = ON`",
             unshown="MariaDB 10.11, which the tests run, lacks this value",
         ),
         Row(
@@ -258,6 +273,7 @@ MARIADB = Product(
             loses=POWER,
             says="InnoDB relies on the binary log to recover a commit, and that log is not synced at each commit",
             source=_MARIADB_GROUP_COMMIT,
+            remedy="set `sync_binlog = 1`",
         ),
         Row(
             id="commit-synced-last",
@@ -265,6 +281,7 @@ MARIADB = Product(
             trait=Trait.SHOWS_UNSYNCED,
             says="only InnoDB's last sync makes a commit durable, and readers see the commit before that",
             source=_MARIADB_CODE,
+            remedy="set `sync_binlog = 1`",
             unshown="power losses during slow syncs have undone no commit that was read, so the row may be too lenient",
         ),
         Row(
@@ -273,6 +290,7 @@ MARIADB = Product(
             isolation={"repeatable-read": "snapshot-isolation"},
             says="a transaction cannot write a row that has changed since its snapshot",
             source=f"{_MARIADB_VARIABLES}#innodb_snapshot_isolation",
+            remedy="use `serializable`",
         ),
         Row(
             id="replica-without-gtids",
@@ -288,6 +306,7 @@ MARIADB = Product(
             damages=POWER,
             says="a replica confirms a commit before it syncs its relay log, and may then replace the source",
             source=_MARIADB_SEMISYNCHRONOUS,
+            remedy="set `sync_relay_log = 1`",
         ),
         Row(
             id="relay-log-recovery",
@@ -295,6 +314,7 @@ MARIADB = Product(
             loses=CRASHES,
             says="a replica that restarts discards the commits that it has confirmed but not applied",
             source=_MARIADB_SEMISYNCHRONOUS,
+            remedy="set `relay_log_recovery = OFF`",
         ),
         Row(
             id="relay-log-with-gtids",
@@ -309,6 +329,7 @@ MARIADB = Product(
             isolation=_AT_MOST_READ_COMMITTED,
             says="Galera may lose an update if a transaction has read the row without a lock",
             source="https://mariadb.com/docs/galera-cluster/reference/mariadb-galera-cluster-known-limitations",
+            remedy="read with `SELECT ... FOR UPDATE`",
             unshown="`bugs/galera-lost-updates.yaml` shows it instead, on the bundled target `galera`",
         ),
     ),
@@ -374,6 +395,7 @@ POSTGRESQL = Product(
             loses=CRASHES,
             says="a commit is acknowledged before its log record is written",
             source=f"{_POSTGRESQL_MANUAL}/wal-async-commit.html",
+            remedy="set `synchronous_commit = on`",
         ),
         Row(
             id="no-fsync",
@@ -382,6 +404,7 @@ POSTGRESQL = Product(
             damages=POWER,
             says="without syncs, a crash of the operating system may corrupt the database",
             source=f"{_POSTGRESQL_MANUAL}/non-durability.html",
+            remedy="set `fsync = on`",
         ),
         Row(
             id="no-full-page-writes",
@@ -389,6 +412,7 @@ POSTGRESQL = Product(
             damages=POWER,
             says="a page that was written only in part cannot be repaired",
             source=f"{_POSTGRESQL_MANUAL}/runtime-config-wal.html#GUC-FULL-PAGE-WRITES",
+            remedy="set `full_page_writes = on`",
         ),
         Row(
             id="remote-write",
@@ -396,6 +420,7 @@ POSTGRESQL = Product(
             loses=POWER,
             says="a standby confirms a commit before it syncs it, and may then replace the primary",
             source=f"{_POSTGRESQL_MANUAL}/runtime-config-wal.html#GUC-SYNCHRONOUS-COMMIT",
+            remedy="set `synchronous_commit = on`",
         ),
         Row(
             id="detaching-proxy",
@@ -410,12 +435,14 @@ POSTGRESQL = Product(
             trait=Trait.UNRELIABLE_STANDBYS,
             says="Patroni may promote a standby that lacks commits, whatever `synchronous_standby_names` says",
             source="https://patroni.readthedocs.io/en/latest/replication_modes.html",
+            remedy="set Patroni's `synchronous_mode: true`",
         ),
         Row(
             id="repeatable-read",
             isolation={"repeatable-read": "snapshot-isolation"},
             says="repeatable read is implemented as snapshot isolation",
             source=f"{_POSTGRESQL_MANUAL}/transaction-iso.html",
+            remedy="use `serializable`",
         ),
         in_memory(),
     ),
@@ -452,12 +479,14 @@ COCKROACHDB = Product(
             damages=CRASHES,
             says="the Raft log is neither synced nor handed to the operating system, which risks corruption",
             source="https://github.com/cockroachdb/cockroach/blob/master/pkg/kv/kvserver/logstore/logstore.go",
+            remedy="turn off `kv.raft_log.synchronization.unsafe.disabled`",
         ),
         Row(
             id="repeatable-read",
             isolation={"repeatable-read": "snapshot-isolation"},
             says="a level that is not enabled is upgraded, at most to serializable, which includes snapshot isolation",
             source=f"{_COCKROACH}/transactions#isolation-level-upgrades",
+            remedy="use `serializable`",
         ),
         in_memory(f"{_COCKROACH}/cockroach-start#store"),
     ),
@@ -490,12 +519,14 @@ YUGABYTEDB = Product(
             damages=POWER,
             says="a tablet server syncs its log only at intervals",
             source=f"{_YUGABYTE}/reference/configuration/yb-tserver/#durable-wal-write",
+            remedy="set `--durable_wal_write=true`",
         ),
         Row(
             id="repeatable-read",
             isolation={"repeatable-read": "snapshot-isolation"},
             says="repeatable read is snapshot isolation",
             source=f"{_YUGABYTE}/architecture/transactions/isolation-levels/",
+            remedy="use `serializable`",
         ),
         in_memory(),
     ),

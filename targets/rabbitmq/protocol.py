@@ -219,6 +219,8 @@ class Amqp(WireProtocol):
         self.claims = terms.limit([{"expect": AT_LEAST_ONCE, "workload": "queue", "nemeses": FAULTS}])
         self.claim_reasons = terms.reasons
         self.claim_basis = terms.basis
+        self.ideals = {"queue": [AT_LEAST_ONCE]}
+        self.excuses = terms.excuses
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:

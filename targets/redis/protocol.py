@@ -31,6 +31,7 @@ from splitbrain.targets.redis.clients import RedisClient
 from splitbrain.targets.redis.routes import Route, primary_behind
 from splitbrain.targets.redis.survey import (
     ANSWER_S_MAX,
+    IDEALS,
     POLL_S,
     PORT,
     READABLE,
@@ -284,6 +285,8 @@ class Redis(WireProtocol):
         self.claims = self._deployment.claims
         self.claim_reasons = self._deployment.claim_reasons
         self.claim_basis = self._deployment.claim_basis
+        self.ideals = IDEALS
+        self.excuses = self._deployment.excuses
         self.may_evict = bool(self._deployment.evicting)
 
     @staticmethod

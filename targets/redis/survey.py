@@ -11,6 +11,7 @@ from typing import Annotated, Any, Literal, get_args
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
 from splitbrain.harness.basics.errors import NodeError, UsageError
+from splitbrain.harness.contracts.excuse import Excuse, Ideals
 from splitbrain.targets.protocols.access import Address, LoginRefused
 from splitbrain.targets.protocols.connections import Tls, Untrusted, demands_certificate
 from splitbrain.targets.protocols.facts import FactsByNode, SelfReport
@@ -53,6 +54,13 @@ _STRONGEST: dict[str, Any] = {
 and because it shows every lost write."""
 
 WORKLOADS = tuple(_STRONGEST)
+
+IDEALS: Ideals = {workload: [expect] for workload, expect in _STRONGEST.items()}
+
+ASYNCHRONOUS = Excuse(
+    "replication is asynchronous, so a failover discards the writes that the replica lacks",
+    faults=("partition", "pause", "kill"),
+)
 
 _BEFORE_FAULTS = {
     "id": "set-full-before-faults",
@@ -139,6 +147,12 @@ class Deployment(BaseModel):
         if self.layout != "single":
             return [lost_under("under any fault", "replication is asynchronous, and any fault can cause a failover")]
         return self._terms.reasons
+
+    @property
+    def excuses(self) -> list[Excuse]:
+        if self.layout == "writers":
+            return [Excuse("several servers accept writes", workload="register")]
+        return self._terms.excuses if self.layout == "single" else [ASYNCHRONOUS]
 
     @property
     def claim_basis(self) -> str:

@@ -125,6 +125,8 @@ class _Protocol(WireProtocol):
     port = PORT
     workloads = tuple(CLIENTS)
     large_values = ("register", "set")
+    ideals = survey.IDEALS
+    excuses = (survey.ASYNCHRONOUS,)
 
     def client(self, workload: str, servers: Servers, node: str) -> Client:
         """Returns a client that asks only the sentinel on `node` which server is primary."""

@@ -5,14 +5,17 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from splitbrain.checkers.replica_reads import NAME as REPLICA_READS
 from splitbrain.checkers.replica_reads import Level, weaker
 from splitbrain.harness.contracts.client import Client
+from splitbrain.harness.contracts.excuse import Excuse
 from splitbrain.harness.history.events import FORMS, WORKS_AGAIN
 from splitbrain.targets.protocols import request_errors
 from splitbrain.targets.protocols.promise_rows import (
     ANY_FAULT,
     CRASHES,
     NO_PROXY,
+    POWER,
     PROXY,
     REPLICATION,
     WITHOUT_CRASHES,
@@ -90,6 +93,34 @@ _REPLICATION_REASONS = {
     ),
 }
 
+_REPLICATION_EXCUSES = {
+    "asynchronous": Excuse(
+        "replication is asynchronous, so a failover discards the commits that the standby lacks",
+        "use synchronous replication",
+        faults=ANY_FAULT,
+    ),
+    "certified": Excuse(
+        "a node may serve a read before it has applied the commits of the others",
+        "set `wsrep_sync_wait = 1` in Galera, or `group_replication_consistency = BEFORE`",
+        "register",
+    ),
+    "conflicting": Excuse(
+        "several servers accept writes and replicate them asynchronously", "send all writes to one server", "append"
+    ),
+}
+
+
+def excuses_of(terms: Terms, isolation: str) -> list[Excuse]:
+    """Returns the excuses that follow from the servers' settings. Lists show every anomaly of transactions."""
+    return [
+        *terms.excuses_of_level(isolation, "append"),
+        *terms.excuses_of_trait(Trait.UNRELIABLE_STANDBYS, "", ANY_FAULT),
+        *terms.excuses,
+        *terms.excuses_of_trait(Trait.SHOWS_UNSYNCED, "append", POWER),
+        *terms.excuses_of_trait(Trait.SHOWS_UNCONFIRMED, "append", ANY_FAULT),
+        *terms.excuses_of_trait(Trait.SERVES_DESPITE_BACKLOG, "append", ANY_FAULT),
+    ]
+
 
 @dataclass(frozen=True, slots=True)
 class Promises:
@@ -157,6 +188,10 @@ class Promises:
             cause = f"a crash may destroy their data ({self.replica_terms.settings})"
             reasons.append(reason(Trait.FRAGILE_REPLICA.value, cause))
         return reasons
+
+    @property
+    def excuses(self) -> list[Excuse]:
+        return [*excuses_of(self.terms, self.isolation), *filter(None, [_REPLICATION_EXCUSES.get(self.replication)])]
 
     @property
     def is_replicated(self) -> bool:
@@ -241,6 +276,15 @@ def _claim(workload: str, expect: Any, nemeses: Sequence[str] | None) -> dict[st
 
 
 # Read-only transactions on standbys: which deployments offer them, what they owe, and the connection that reads.
+
+ONE_ORDER = {REPLICA_READS: {"level": "prefix", "with_primary": True}}
+"""The ideal of replicas, which no claim states."""
+
+SEVERAL_ORDERS = Excuse(
+    "no isolation level promises that a primary and its replicas show commits in the same order",
+    "read only from the primary",
+    REPLICA_READS,
+)
 
 _UNORDERED = "allow replicas to apply commits out of order"
 

@@ -18,7 +18,7 @@ from splitbrain.targets.protocols.connections import TlsOption
 from splitbrain.targets.protocols.replicas import agreement_claims, data_of
 from splitbrain.targets.protocols.request_errors import NotSent, Unanswered
 from splitbrain.targets.sql.access import ASK_S_MAX, FORMING_S, SLOW_ASK_S_MAX, Access, Writers, within
-from splitbrain.targets.sql.claims import Promises, Replicas, probe_warnings
+from splitbrain.targets.sql.claims import ONE_ORDER, SEVERAL_ORDERS, Promises, Replicas, probe_warnings
 from splitbrain.targets.sql.clients import SqlClient, client_class
 from splitbrain.targets.sql.probe import becomes_synchronous, probe
 from splitbrain.targets.sql.schema import Schema, tables_of
@@ -35,6 +35,7 @@ from splitbrain.targets.sql.session import (
     Session,
     Transactions,
     WriterTest,
+    ideals_at,
     in_sql,
 )
 from splitbrain.targets.sql.settings import NO_LEVEL, Accepted, Level, Settings, Statements
@@ -106,6 +107,11 @@ class SqlProtocol(WireProtocol):
         self.claims = self._claims()
         self.claim_reasons = self._claim_reasons()
         self.claim_basis = self._promises.terms.basis
+        self.ideals = ideals_at(self._promises.isolation)
+        self.excuses = self._promises.excuses
+        if self._replicas:
+            self.ideals = {**self.ideals, REPLICA_READS: [ONE_ORDER]}
+            self.excuses = [*self.excuses, SEVERAL_ORDERS]
         varied = {*forms.varied, *(["autocommit"] if self._level.alone else [])}
         self.statement_forms = [form for form in FORMS if form in varied or not self._is_probed]
 

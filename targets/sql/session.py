@@ -350,6 +350,12 @@ def promises_of(model: str) -> dict[str, Any]:
     return promises_at(model, money=model in (SNAPSHOT_ISOLATION, SERIALIZABLE))
 
 
+def ideals_at(level: str) -> dict[str, list[Any]]:
+    """Returns what the name of an isolation level leads users to expect."""
+    expected = promises_of(level)
+    return {name: [expected[name], *[NO_LOSS] * (name in HIDING_LOSSES)] for name in expected}
+
+
 def despite_lost_commits(expected: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the weaker properties that hold if a crash can undo a commit.
 

@@ -21,7 +21,7 @@ from splitbrain.targets.protocols.promise_rows import Product
 from splitbrain.targets.protocols.promises import Terms
 from splitbrain.targets.protocols.replicas import on_each
 from splitbrain.targets.sql.clients import CLIENTS, SqlClient
-from splitbrain.targets.sql.session import HIDING_LOSSES, NO_LOSS, Dial, Dialect, Routed, Session
+from splitbrain.targets.sql.session import HIDING_LOSSES, NO_LOSS, Dial, Dialect, Routed, Session, ideals_at
 from splitbrain.targets.sql.statements import Tables
 
 ALONE = ("kill", "pause", "clock", "power")
@@ -49,6 +49,9 @@ class KnownSql(WireProtocol):
     isolation: str
     workloads = tuple(CLIENTS)
     large_values = ("register",)
+
+    def __post_init__(self) -> None:
+        self.ideals = ideals_at(self.isolation.replace(" ", "-"))
 
     def client(self, workload: str, servers: Servers, node: str) -> Client:
         return CLIENTS[workload](partial(self.primary, servers, node), self.dialect, self.tables, self.isolation)

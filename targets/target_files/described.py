@@ -140,6 +140,8 @@ class Described(node_control.NodeAccess):
         self.vary = protocol.vary
         self.own_copies = service.own_copies if protocol.own_copies else None
         self.eviction = service.eviction if protocol.may_evict else None
+        self.ideals = protocol.ideals
+        self.excuses = protocol.excuses
         if not self._fields.claims:
             self.claim_reasons = protocol.claim_reasons
             self.claim_basis = protocol.claim_basis

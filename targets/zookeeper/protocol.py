@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from splitbrain.harness.basics.errors import UsageError
+from splitbrain.harness.contracts.excuse import Excuse
 from splitbrain.harness.contracts.protocol import Servers, WireProtocol
 from splitbrain.harness.contracts.service_settings import ServiceSettings
 from splitbrain.harness.contracts.target import Copies
@@ -127,6 +128,15 @@ class Zookeeper(WireProtocol):
         self.claim_basis = terms.basis
         stale = reason("allow stale reads", f"{reads} reads need no quorum", "set `reads: quorum`")
         self.claim_reasons = terms.reasons if reads == QUORUM else [stale, *terms.reasons]
+        self.ideals = {
+            "register": ["linearizable"],
+            "set": [{"set-full": {"linearizable": True}}],
+            "append": ["strict-serializable"],
+        }
+        local = Excuse(
+            f"{reads} reads need no quorum", "set the client's option `reads: quorum`", "register", ("partition",)
+        )
+        self.excuses = terms.excuses if reads == QUORUM else [local, *terms.excuses]
 
     @staticmethod
     def login_of(environment: Mapping[str, str], command: Sequence[str]) -> Mapping[str, Any]:
