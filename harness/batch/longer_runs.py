@@ -20,6 +20,7 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.impact.measuring import has_waited
+from splitbrain.harness.plans.claims import IDEAL
 from splitbrain.harness.plans.experiment import Experiment, patience_s, resolve, stated_bound_s
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.recovery.settling import awaited_claims, time_to_settle_s
@@ -63,9 +64,9 @@ def execute_with_enough_time(experiment: Experiment, runs_root: Path, progress: 
 def plan_with_enough_time(outcome: Outcome) -> Plan | None:
     """Replays a failed simulation with a long wait, if its writes may only be late. If so, returns a plan that passes.
 
-    Call it only if the user has set no deadline.
+    Call it only if the user has set no deadline. An ideal is not worth the replay, because it decides no verdict.
     """
-    failed = {claim.id for claim in outcome.claims if claim.verdict is Verdict.FAIL}
+    failed = {claim.id for claim in outcome.claims if claim.verdict is Verdict.FAIL and not claim.id.startswith(IDEAL)}
     if not (failed and (budget_s := _budget_cpu_s()) and _may_be_late(outcome)):
         return None
     plan = outcome.experiment.plan
@@ -89,7 +90,7 @@ def _may_be_late(outcome: Outcome) -> bool:
     experiment, history = outcome.experiment, outcome.history
     if not history or experiment.plan.cluster.name != "sim" or experiment.target.recovery_s:
         return False
-    failed = [claim for claim in outcome.claims if claim.verdict is Verdict.FAIL]
+    failed = [claim for claim in outcome.claims if claim.verdict is Verdict.FAIL and not claim.id.startswith(IDEAL)]
     awaited = {claim.id for claim in awaited_claims(experiment) if not stated_bound_s(claim.expect)}
     if not (awaited.issuperset(claim.id for claim in failed) and has_waited(history, patience_s(experiment))):
         return False

@@ -43,12 +43,14 @@ from splitbrain.harness.search import overload
 from splitbrain.harness.search.candidates import claimed_families
 from splitbrain.harness.search.chooser import required_claims
 from splitbrain.harness.search.drafts import Draft, drafts
+from splitbrain.harness.search.ideals import Standards
 from splitbrain.harness.search.plans import plan_of, with_reused_disks
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import ClaimKey, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import Conditions, Load, RandomSchedule, fault
 from splitbrain.harness.search.space import CLIENTS, NothingClaimed, SearchSpace, is_accepted, menu
+from splitbrain.harness.search.survey import Tour
 from splitbrain.harness.verdicts.models import TRANSACTIONAL
 
 # The runs that fill the isolation table: contended transactions at each level, first without faults.
@@ -85,6 +87,10 @@ class Level:
         return [*loads, loads[-1] | _INSERTING] if self.forms else loads
 
     @cached_property
+    def standards(self) -> Standards:
+        return Standards.of(self.space)
+
+    @cached_property
     def forms(self) -> list[Form]:
         return forms_offered_by(make("targets", self.space.target))
 
@@ -117,13 +123,10 @@ class Survey:
         self.rows: dict[str, Sequence[str]] = {}
         self.profiles: Mapping[str, Profile] = {}
         self._levels: list[Level] = []
-        self._fixed: list[Level] = []
         for space in menus:
             self._add(space)
         for level in self._levels:
             level.runs = sum(run.target == level.name and run.schedule == SURVEY_SCHEDULE for run in earlier)
-        measured = {run.target for run in earlier if run.isolation}
-        self._fixed = [level for level in self._fixed if level.name not in measured]
         # One more than a multiple of the number of targets, so that no target always loses its turn in the search.
         self._stride = len(menus) * max(_SEARCH_RUNS // max(len(self._levels), 1), 2) + 1
 
@@ -134,18 +137,18 @@ class Survey:
         if requested is None or workload is None:
             return
         bounds = replace(space.bounds, workloads=(workload,))
-        own = Level(name, menu(space.target, bounds))
         offered = target.isolation_levels
         self.rows[name] = [requested] if ISOLATION in space.target.options else [*offered] or [requested]
-        if not offered:
-            self._fixed.append(own)
-            return
-        for level in self.rows[name]:
+        for level in self.rows[name] if offered else ():  # the long runs fill the row of a target without a choice
             with suppress(NothingClaimed):  # its row says that it was not tested
-                spec = at_level(space.target, level)
-                self._levels.append(
-                    own if level == requested else Level(name_at_level(name, level), menu(spec, bounds))
-                )
+                is_own = level == requested
+                spec = space.target if is_own else at_level(space.target, level)
+                self._levels.append(Level(name if is_own else name_at_level(name, level), menu(spec, bounds)))
+
+    def other_levels(self, tour: Tour) -> dict[str, Tour]:
+        """Returns the tours of a target at the levels besides its own, by their names in the record."""
+        levels = (level for level in self._levels if level.space.target.name == tour.target != level.name)
+        return {level.name: Tour(level.space, level.workload, tour.families) for level in levels}
 
     def __bool__(self) -> bool:
         """Whether any of the campaign's runs are the survey's."""
@@ -154,10 +157,6 @@ class Survey:
     def claims(self) -> list[ClaimKey]:
         """Returns the claims of the levels, without which the campaign does not pass."""
         return [(level.name, *claim[1:]) for level in self._levels for claim in required_claims([level.space])]
-
-    def measuring_plans(self, seed: int) -> list[Plan]:
-        """Returns a run without faults for each target that offers no choice of levels. The search does the rest."""
-        return [self._reusing(level, _without_faults(level, level.loads[0], seed)) for level in self._fixed]
 
     def without_faults(self) -> Iterator[Level]:
         """Yields the levels that are yet to have each load without faults. The caller must count each run."""
@@ -224,6 +223,7 @@ def _without_faults(level: Level, load: Mapping[str, object], seed: int) -> Plan
     schedule = RandomSchedule(SURVEY_SCHEDULE, load=_LOAD, conditions=_CONDITIONS)
     nodes = bounds.nodes or (1 if space.is_standalone else _CONDITIONS.nodes[0])
     plan = plan_of(space, Profile(), Draft(schedule, level.workload, nodes, checked=space.claims), seed, 0)
+    plan = plan.model_copy(update={"ideals": level.standards.unpromised(level.workload, ())})
     return _contended(level, plan, load, overload.contended_rate_on(bounds.cluster))
 
 

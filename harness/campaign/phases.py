@@ -132,15 +132,16 @@ def run_phases(
 ) -> None:
     """Executes the phases in turn. Each does nothing once the runner has reached a limit.
 
-    They are the earlier failures, the overload, the first runs, a database's rows about its primary, its isolation
-    table, and the search. `splitbrain test` makes the first runs, its essentials and those rows before the overload,
-    and may exceed its minute for them.
+    They are the earlier failures, the vendor's excuses, the overload, the first runs, a database's rows about its
+    primary, its isolation table, and the search. `splitbrain test` makes the first runs, its essentials and those rows
+    before the overload, and may exceed its minute for them.
     """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
     record, call = recorder.read(), len(before.calls)
     evidence = record_of_build(record).runs
     runner.measure_for(LAST_FAILURE, agenda.failed_plans)
+    runner.test_excuses(agenda.tours, isolation, first_seed)
     profiles: dict[str, Profile] = {}
     if agenda.is_test and spaces:
         [space], earlier = spaces, counted_runs(record, call)
@@ -162,7 +163,6 @@ def run_phases(
     end_measuring()
     isolation.profiles = profiles
     runner.survey(seeds, isolation, isolation.without_faults())
-    runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
     runner.survey(seeds, isolation, isolation.with_faults())
     chooser = _recorded_chooser(agenda, profiles, evidence, runner, recorder)
     if spaces:

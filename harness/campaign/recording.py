@@ -24,7 +24,7 @@ from splitbrain.harness.batch.failure_identity import (
 )
 from splitbrain.harness.batch.judged_run import Job, Keep
 from splitbrain.harness.campaign import obstacles
-from splitbrain.harness.campaign.isolation import SURVEY_SCHEDULE, Level, system_of
+from splitbrain.harness.campaign.isolation import system_of
 from splitbrain.harness.campaign.situations import weight_of_loss, weight_of_refusals
 from splitbrain.harness.contracts.target import tell_once
 from splitbrain.harness.documents import campaign_record
@@ -33,6 +33,7 @@ from splitbrain.harness.documents.campaign_record import ITEMS_MAX, ProfileEntry
 from splitbrain.harness.history.events import MUST_BE_HIT, Properties, Property
 from splitbrain.harness.impact.isolation import LOST_WRITE, Reading
 from splitbrain.harness.plans import stored
+from splitbrain.harness.plans.claims import IDEAL
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.running.assessment import warn_once
 from splitbrain.harness.running.outcome import Outcome
@@ -52,6 +53,9 @@ MESSAGE_CHARS_MAX = 1_000
 
 _ADVICE_CHARS_MAX = 300
 
+MISHAP = "mishap"
+"""The claim of a surprise that would have violated a default claim, such as a crash."""
+
 
 def study(outcome: Outcome) -> Mapping[str, str]:
     """Returns the errors that the nodes of a run logged."""
@@ -64,6 +68,7 @@ def summary(plan: Plan, found: JudgedRun, runs_root: Path, name: str = "") -> Ru
     warn_once(found.warnings)
     for judged in found.judged:
         tell_once(judged.outdated)
+    found, ideals = _without_ideals(found)
     promised = [judged for judged in found.judged if not judged.negated]
     problem = found.problem or _reason(found.judged, Verdict.ERROR)
     outages = [judged for judged in found.judged if judged.is_outage]
@@ -92,15 +97,37 @@ def summary(plan: Plan, found: JudgedRun, runs_root: Path, name: str = "") -> Ru
         is_outage=bool(outages),
         has_own_faults=bool(found.test_faults),
         traits=load_traits.of_plan(plan),
+        ideal=Verdict.worst(ideal.verdict for ideal in ideals) if ideals else None,
+        surprises=_surprises(name, plan, ideals),
     )
 
 
-def without_verdicts(run: Run, found: JudgedRun) -> Run:
-    """Returns the record of a run that no claim covers. Whatever went wrong in it decides nothing, and is a remark."""
-    mishaps = [violation.message for violation in found.unclaimed]
-    remark = next(filter(None, (*mishaps, run.problem, run.doubt if run.is_outage else "")), "")
+def _without_ideals(found: JudgedRun) -> tuple[JudgedRun, list[Judged]]:
+    """Sets the verdicts on the ideals apart, so that they have no part in that of the run."""
+    claims = tuple(judged for judged in found.judged if not judged.claim.startswith(IDEAL))
+    ideals = [replace(one, claim=one.claim.removeprefix(IDEAL)) for one in found.judged if one.claim.startswith(IDEAL)]
+    return replace(found, judged=claims), ideals
+
+
+def without_verdicts(run: Run, plan: Plan, found: JudgedRun) -> Run:
+    """Returns the record of a run that no claim covers. It decides nothing, and its violations are surprises."""
+    mishaps = [Judged(MISHAP, False, Verdict.FAIL, "", found.unclaimed)] if found.unclaimed else []
+    remark = run.problem or (run.doubt if run.is_outage else "")
     nothing = replace(run, verdict=Verdict.INCONCLUSIVE, claims={}, failures=(), problem="", doubt="", is_outage=False)
-    return replace(nothing, remark=remark.partition("\n")[0][:MESSAGE_CHARS_MAX])
+    return replace(
+        nothing,
+        ideal=run.verdict if plan.ideals else None,
+        surprises=_surprises(run.target, plan, [*found.judged, *mishaps]),
+        remark=remark.partition("\n")[0][:MESSAGE_CHARS_MAX],
+    )
+
+
+def _surprises(target: str, plan: Plan, claims: Sequence[Judged]) -> tuple[Failure, ...]:
+    """A surprise has only a few lines, so the headline of its finding, if any, replaces the checker's message."""
+    findings = (sighting.finding for claim in claims for sighting in claim.sightings)
+    headlines = {finding["anomaly"]: finding["headline"][:MESSAGE_CHARS_MAX] for finding in findings if finding}
+    surprises = islice(_failures(target, plan, claims), ITEMS_MAX)
+    return tuple(replace(one, message=headlines.get(one.anomaly, one.message)) for one in surprises)
 
 
 def _shortened(reason: str) -> str:
@@ -171,16 +198,16 @@ class RunLog:
         self.has_violation = False
         self.has_mistake = False
 
-    def run_of(self, plan: Plan, found: JudgedRun, level: Level | None = None) -> Run:
+    def run_of(self, plan: Plan, found: JudgedRun, name: str = "", schedule: str = "") -> Run:
         """Returns the entry of a finished run. It has only the assertions and logged errors that are new."""
         effects = effects_of(found)
-        run = summary(plan, found, self._runs_root, level.name if level else "")
+        run = summary(plan, found, self._runs_root, name)
         run = obstacles.with_place(run)
         if run.target in self.with_situations:
             run = replace(run, **effects.costs._asdict())
         return replace(
             run,
-            schedule=SURVEY_SCHEDULE if level else "",
+            schedule=schedule,
             properties=self._reached.news(run.target, run.properties),
             logged=self._examples.news(run.logged),
             has_missed_load=effects.has_missed_load and run.verdict is Verdict.INCONCLUSIVE,
@@ -193,12 +220,14 @@ class RunLog:
             ratios=effects.ratios,
         )
 
-    def measuring_run_of(self, job: Job, found: JudgedRun, schedule: str, intent: Intent | None = None) -> Run:
+    def measuring_run_of(
+        self, job: Job, found: JudgedRun, schedule: str, intent: Intent | None = None, name: str = ""
+    ) -> Run:
         """Like `run_of`, for a run that uses up no seed. With an `intent`, it has made experiments."""
         effects = effects_of(found)
-        run = replace(self.run_of(job.plan, found), is_measuring=True, schedule=schedule)
+        run = replace(self.run_of(job.plan, found, name, schedule), is_measuring=True)
         if job.expects:
-            run = without_verdicts(run, found)
+            run = without_verdicts(run, job.plan, found)
         if intent:
             attempt = Attempt.of(0, intent.claims, intent.aims.counted(effects), effects.rare)
             return replace(run, schedule=intent.schedule, attempt=attempt)

@@ -17,7 +17,7 @@ from splitbrain.harness.basics.json_types import VerdictName
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.evidence import bound_in_words, rate_bound
 from splitbrain.harness.batch.failure_identity import OUTAGES, KnownFailure, fingerprint
-from splitbrain.harness.campaign import situations
+from splitbrain.harness.campaign import situations, surprises
 from splitbrain.harness.campaign.coverage import (
     excused_exits,
     experiments,
@@ -431,6 +431,8 @@ def document(
         "amplification": amplification(build.runs),
         "isolation": isolation_table(build),
         "situations": situations.situation_table(build),
+        "surprises": surprises.distinct_surprises(build),
+        "unexplored": surprises.unexplored(build),
     }
     if record.is_test(call):
         answer["essentials"] = essential_documents(record, call)
@@ -455,6 +457,8 @@ def _with_state(finding: Finding, record: Record, call: int, of_build: Collectio
 
 def verdict_of(record: Record, call: int) -> Verdict:
     """Returns the verdict of one invocation of the command, for every output."""
+    if surprises.fails_strictly(record_of_build(record, call)):
+        return Verdict.FAIL
     worst = _verdict_of_campaign(record, call)
     if worst is Verdict.PASS and (any(doubtful_runs(record, call)) or not are_essentials_done(record, call)):
         worst = Verdict.INCONCLUSIVE

@@ -20,10 +20,11 @@ from splitbrain.harness.batch.judged_run import Job, Keep, Observe
 from splitbrain.harness.batch.longer_runs import Pooled
 from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
 from splitbrain.harness.batch.runner import Runner
-from splitbrain.harness.campaign.isolation import Level, Survey
-from splitbrain.harness.campaign.recording import MEASURING, KeepProofs, RunLog, effects_of, study
+from splitbrain.harness.campaign.isolation import SURVEY_SCHEDULE, Level, Survey, system_of
+from splitbrain.harness.campaign.recording import MEASURING, KeepProofs, RunLog, effects_of, record_of_build, study
 from splitbrain.harness.campaign.results import LAST_FAILURE, findings, undecided_faults
-from splitbrain.harness.contracts.checker import NO_CLAIM
+from splitbrain.harness.campaign.surprises import prospects_of
+from splitbrain.harness.documents.campaign_record import ProspectsEntry
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Findings
 from splitbrain.harness.failures.findings import Follow, budget_cpu_s, inherit, record_messages, reduce_finding
@@ -31,13 +32,15 @@ from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search import survey as situation_survey
 from splitbrain.harness.search.costs import cost_s, overrun_s
 from splitbrain.harness.search.effects import Effects, EffectsObserver
+from splitbrain.harness.search.excursions import Excursion, Explorer
+from splitbrain.harness.search.ideals import is_unclaimed
 from splitbrain.harness.search.measuring import Intent
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import Record, Recorder
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import with_deadline
 from splitbrain.harness.search.space import SearchSpace
-from splitbrain.harness.search.survey import SituationSurvey
+from splitbrain.harness.search.survey import SituationSurvey, Tour
 from splitbrain.harness.verdicts.crashes import NEVER_STARTED, blame_for_error
 
 _log = logging.getLogger("splitbrain")
@@ -84,7 +87,7 @@ class Settings:
     `budget_s` and `cpu_budget_s` are the wall time and the CPU time of the whole command. `recovery_s` is the
     `recovery` of every plan; by default, it depends on the target. `overtime_s` is the wall time by which the
     essentials, or simulations on a busy machine, may outlast the budget. With `finishes_one_run`, no budget applies
-    until a run of the search has ended.
+    until a run of the search has ended. If it `is_strict`, a surprise fails the command.
     """
 
     runs_root: Path
@@ -100,6 +103,7 @@ class Settings:
     stop_on_violation: bool = False
     overtime_s: float = 0
     finishes_one_run: bool = False
+    is_strict: bool = False
 
 
 @contextmanager
@@ -142,6 +146,8 @@ class Invocation:
         self._menus = menus
         self._settings = settings
         self._runner = runner
+        self._recorder = recorder
+        self._explorers: dict[str, Explorer] = {}
         self._run_log = RunLog(recorder, settings.runs_root)
         self.ended = self._run_log.ended
         self.to_replay: list[Run] = []
@@ -253,6 +259,59 @@ class Invocation:
 
         return self._results(jobs())
 
+    def test_excuses(self, tours: Sequence[Tour], isolation: Survey, first_seed: int) -> None:
+        """Executes a run for each excuse of a vendor. The other excursions then come between the runs with seeds."""
+        record = record_of_build(self._recorder.read())
+        earlier = [run for run in record.runs if run.call < len(record.calls) - 1]
+        excursions = []
+        for tour in tours:
+            prospects: ProspectsEntry = {"excuses": [], "gaps": {}}
+            recorded = prospects_of(record).get(tour.target, prospects)
+            if tour.space.is_database:
+                profile = Profile(first_seed=first_seed)
+                self._explorers[tour.target] = explorer = Explorer(tour, isolation.other_levels(tour), profile, earlier)
+                excursions += explorer.first_runs()
+                prospects = explorer.to_json()
+            if self._settings.is_strict:
+                prospects = {**prospects, "is_strict": True}
+            if prospects != recorded:
+                self._recorder.append({"profile": {"target": tour.target, "prospects": prospects}})
+        self._make(excursions)
+
+    def _make(self, excursions: Sequence[Excursion]) -> None:
+        def jobs() -> Iterator[Job | None]:
+            for excursion in excursions:
+                while not (job := self._of_excursion(excursion)) and self._runner.running:
+                    yield None
+                yield from filter(None, [job])
+
+        for job, found in self._results(jobs()):
+            self._record_tagged(job, found)
+
+    def _due_excursion(self) -> Job | None:
+        """Returns one at a time, because its share of the time is known only when it has ended."""
+        is_away = any(isinstance(job.tag, Excursion) for job in self._runner.running)
+        for target, explorer in () if is_away else self._explorers.items():
+            explorer.profile = self.profiles.get(target) or explorer.profile
+            for excursion in explorer.due([run for run in self.ended if system_of(run) == target]):
+                if job := self._of_excursion(excursion):
+                    explorer.begin(excursion)
+                    return job
+        return None
+
+    def _of_excursion(self, excursion: Excursion) -> Job | None:
+        plan, is_situation = excursion.plan, excursion.schedule == situation_survey.SCHEDULE
+        job = self._admitted(plan, self._settings, is_measuring=True, may_fill_table=is_situation)
+        return job and replace(job, tag=excursion)
+
+    def _record_tagged(self, job: Job, found: JudgedRun) -> None:
+        """Records the run of an excursion or of an isolation level."""
+        if isinstance(job.tag, Excursion):
+            run = self._run_log.measuring_run_of(job, found, job.tag.schedule, name=job.tag.target)
+        else:
+            run = self._run_log.run_of(job.plan, found, job.tag.name, SURVEY_SCHEDULE)
+        self._record(run, job, found)
+
     def survey(self, seeds: Iterator[int], survey: Survey, levels: Iterator[Level]) -> None:
         """Executes the next plan of each level, with a seed of its own."""
 
@@ -260,6 +319,7 @@ class Invocation:
             for level in levels:
                 if self.runs_left < 1 or self._is_over:
                     return
+                yield from filter(None, [self._due_excursion()])
                 seed = next(seeds)
                 while not (job := self._of_level(survey, level, seed)):
                     yield None
@@ -267,7 +327,7 @@ class Invocation:
                 yield job
 
         for job, found in self._results(jobs()):
-            self._record(self._run_log.run_of(job.plan, found, job.tag), job, found)
+            self._record_tagged(job, found)
 
     def search(
         self,
@@ -287,21 +347,18 @@ class Invocation:
             while not self._is_over:
                 if situations and (plan := situations.due(seeded_before + place)) and self.budget.fits(plan):
                     situations.begin()
-                    yield self._measuring(plan, self._settings)
-                    continue
-                if job := self._of_seed(seed, place, choice, survey):
-                    seed, place = next(seeds), place + 1
+                    job = self._of_excursion(Excursion(plan, situation_survey.SCHEDULE, plan.target.name))
+                elif not (job := self._due_excursion()):
+                    job = self._of_seed(seed, place, choice, survey)
+                    seed, place = (next(seeds), place + 1) if job else (seed, place)
                 yield job
 
         for job, found in self._results(jobs()):
-            if job.is_measuring:
-                self._record(self._run_log.measuring_run_of(job, found, situation_survey.SCHEDULE), job, found)
-                continue
-            run = self._run_log.run_of(job.plan, found, job.tag)
-            if job.tag is None:  # the search learns nothing from the runs of an isolation level
-                run = choice.accounted(run, effects_of(found))
-            self._record(run, job, found)
-            if run.is_in_vain:
+            if job.tag is None:
+                self._record(choice.accounted(self._run_log.run_of(job.plan, found), effects_of(found)), job, found)
+            else:  # the search learns nothing from these
+                self._record_tagged(job, found)
+            if not job.is_measuring and self.ended[-1].is_in_vain:
                 self._allow_replacement()
 
     def _of_seed(self, seed: int, place: int, choice: Choice, survey: Survey | None) -> Job | None:
@@ -340,8 +397,7 @@ class Invocation:
 
     def _measuring(self, plan: Plan, settings: Settings, observe: Observe | None = None, place: int = 0) -> Job | None:
         """Returns a job that uses up no seed. It checks the target's claims, unless its plan says that none applies."""
-        expects = plan.expect if plan.expect == [NO_CLAIM] else ()
-        job = self._admitted(plan, settings, observe, expects=expects, is_measuring=True)
+        job = self._admitted(plan, settings, observe, is_measuring=True)
         return job and replace(job, tag=place)
 
     def _admitted(
@@ -353,6 +409,7 @@ class Invocation:
         expects: Sequence[object] = (),
         level: Level | None = None,
         is_measuring: bool = False,
+        may_fill_table: bool = True,
     ) -> Job | None:
         """Returns the job of a plan, unless the campaign is over or the run cannot begin now. Its tag is `level`."""
         if self._is_over:
@@ -361,21 +418,22 @@ class Invocation:
         fields: dict[str, float | None] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         has_situations = (level.name if level else plan.target.name) in self._run_log.with_situations
         # Only the runs of a table wait for writes that no claim protects. The time of the others is for finding bugs.
-        measures_situation = has_situations and is_measuring
+        measures_situation = has_situations and is_measuring and may_fill_table
         fills_table = measures_situation or level is not None
         fields["patience"] = recovery_s if fills_table or not recovery_s else None
         pooled = self._pooled[plan.target.name]
         plan = pooled.planned(plan.with_quotas(settings.quotas).model_copy(update=fields))
         if not self._runner.admits(plan):
             return None
+        has_no_claim = is_measuring and is_unclaimed(plan)
         return Job(
             plan,
-            expects,
+            plan.expect if has_no_claim else expects,
             KeepProofs(settings.keeping, self._run_log.proven, has_situations),
             partial(EffectsObserver, observe, measures_models=measures_situation),
             study=study,
             overrun_s=self._overrun_s(plan),
-            may_wait_longer=settings.recovery_s is None and not self._run_log.has_violation,
+            may_wait_longer=settings.recovery_s is None and not (has_no_claim or self._run_log.has_violation),
             pooled=pooled,
             is_measuring=is_measuring,
             tag=level,

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
+from splitbrain.harness.basics.text import shortened
 from splitbrain.harness.contracts.nemesis import ONE_PRIMARY
 from splitbrain.harness.documents.campaign import (
     AgreementCell,
@@ -26,7 +27,6 @@ from splitbrain.harness.impact.figures import (
     affected_in_words,
     lasting_in_words,
     refusals_in_words,
-    rivalry_in_words,
     seconds_in_words,
     strongest_model,
 )
@@ -37,7 +37,7 @@ from splitbrain.harness.verdicts.models import LADDER, Rung
 
 # The table of situations, computed from all runs in a campaign's record. Each cell is that of the worst run.
 
-_REMARKS_MAX = 3
+_REMARKS_MAX, _REMARK_CHARS_MAX = 3, 200
 
 _LUCKY = "it may be chance that no write was lost, because another failover has lost some"
 _IMPLIED = "its model has held under a fault, and no run has tested a stronger one without faults"
@@ -349,14 +349,12 @@ class Table(NamedTuple):
 
     Attributes:
         rows: The situations that the campaign can bring about. Each has a cell for each of `HEADINGS`.
-        damage: A sentence for each harm that no claim forbids. Losses come first.
         impossible: A sentence for each reason why situations have no row.
         notes: A sentence for each circumstance that the labels leave out.
     """
 
     workload: str
     rows: Rows
-    damage: Sequence[Proof]
     impossible: Sequence[str]
     notes: Sequence[str]
 
@@ -373,10 +371,13 @@ def _table(rows: Sequence[SituationRow]) -> Table:
     return Table(
         workload=rows[0]["workload"],
         rows=[[Cell(labels[row["situation"]]), *_cells(row)] for row in possible],
-        damage=list(_damage(possible, labels)),
         impossible=_by_statement((labels[row["situation"]], row["obstacle"]) for row in rows if row not in possible),
-        notes=_by_statement((labels[row["situation"]], note) for row in rows for note in row.get("notes", ())),
+        notes=_by_statement((labels[row["situation"]], note) for row in rows for note in _all_notes(row)),
     )
+
+
+def _all_notes(row: SituationRow) -> list[str]:
+    return [*row.get("notes", ()), *(shortened(remark["text"], _REMARK_CHARS_MAX) for remark in row["remarks"])]
 
 
 def _by_statement(statements: Iterable[tuple[str, str]]) -> list[str]:
@@ -461,23 +462,3 @@ def _agreement(cell: AgreementCell | None) -> Cell:
     if rivals := cell.get("rival_primaries"):
         return _shown(f"no: {len(rivals)} primaries", cell, ", ".join(rivals), is_damage=True)
     return _shown("yes" if cell["agreed"] else "no", cell, is_damage=not cell["agreed"])
-
-
-def unclaimed_loss(row: SituationRow) -> LossCell | None:
-    """Returns the loss of a situation, if it has one that violated no claim."""
-    loss = row["lost_writes"]
-    return loss if loss and loss["count"] and not loss["is_violation"] else None
-
-
-def _damage(rows: Sequence[SituationRow], labels: dict[str, str]) -> Iterator[Proof]:
-    for row in rows:
-        if loss := unclaimed_loss(row):
-            sentence = f"{_share(loss)} acknowledged writes were lost, which no claim forbids"
-            yield Proof(f"{labels[row['situation']]}: {sentence}", loss["run"])
-    for row in rows:
-        if (replicas := row["replicas"]) and not replicas["agreed"]:
-            rivals = replicas.get("rival_primaries")
-            sentence = rivalry_in_words(rivals) if rivals else "the replicas did not agree again"
-            yield Proof(f"{labels[row['situation']]}: {sentence}", replicas["run"])
-    for row in rows:
-        yield from (Proof(f"{labels[row['situation']]}: {remark['text']}", remark["run"]) for remark in row["remarks"])

@@ -14,7 +14,7 @@ from splitbrain.harness.basics.outline import Block, Detail, Link, Outline, Row,
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.text import few
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.campaign import coverage, situations, tables
+from splitbrain.harness.campaign import coverage, surprises, tables
 from splitbrain.harness.campaign.coverage import NAMES_MAX, family_in_words, open_failures
 from splitbrain.harness.campaign.fixes import retest_outcome
 from splitbrain.harness.campaign.obstacles import WHY_UNDISTURBED, is_impossible
@@ -65,9 +65,11 @@ def outline(found: CampaignDocument, invocation: Invocation, pictures: Sequence[
     summary = list(_summary(found, current, invocation))
     unlisted = len(found["failures"]) - len(failures)
     obstacle = found.get("mistake") or next(iter(found["problems"]), None)
+    facts = Section(Span("summary", detail=Detail.PAGE), summary, id="summary", is_apart=True)
+    unclaimed = surprises.section(found, runs_root)
     blocks: list[Block] = [
         *(cards[:1] if current else [Section("", _quoted(obstacle))]),
-        Section(Span("summary", detail=Detail.PAGE), summary, id="summary", is_apart=True),
+        *([facts, unclaimed] if current or not found.get("surprises") else [unclaimed, facts]),
         Section("", cards[bool(current) :], brief_max=_OTHER_FAILURES_MAX, look="bare"),
         Row("", f"and {unlisted:,} more failures, which --json lists" if unlisted else "", detail=Detail.MORE),
         *(() if "mistake" in found else tables.costs(found, runs_root, is_short=bool(current) and _is_test(found))),
@@ -108,6 +110,7 @@ def _outcome(found: CampaignDocument) -> str:
     refusal = next(filter(None, (doubt_in(run["why"]) for run in found["unproven"])), "")
     doubt = f"{refusal}, so no verdict was reached" if refusal else "too little was tested"
     outcomes = {Verdict.PASS.value: "no claim was violated", Verdict.ERROR.value: "the test could not be carried out"}
+    outcomes[Verdict.FAIL.value] = "--strict allows no surprise"
     outcome = retest_outcome(found, outcomes.get(found["verdict"], doubt))
     headline = f"{few(tables.targets_of(found), 'target') or found['name']}: {outcome}"
     headline += f" in {runs_in_words(_run_count(found))}"
@@ -115,19 +118,16 @@ def _outcome(found: CampaignDocument) -> str:
         headline += f" ({found['seconds']:.0f} s)"
     if (earlier := found["total"].get("of_build", 0) - _run_count(found)) > 0:  # the rows cover them too
         headline += f", after {earlier:,} of earlier commands"
+    if count := len(found.get("surprises", ())):
+        headline += f"; {count:,} {'surprise' if count == 1 else 'surprises'}"
     if count := len(open_failures(found)):
         headline += f"; {count:,} earlier {'failure is' if count == 1 else 'failures are'} still open"
     return headline + "; stopped early" * found.get("stopped", False)
 
 
 def _lead(found: CampaignDocument, current: Sequence[CampaignFailure]) -> Text:
-    lead = []
-    if current[1:]:
-        new = sum(failure["new"] for failure in current)
-        lead.append(Span(f"{sum(bool(one['here']) for one in found['failures'])} distinct failures, {new} new"))
-    if any(map(situations.unclaimed_loss, found.get("situations", ()))):  # the terminal says so below its table
-        lead.append(Span("Acknowledged writes were lost, which no claim forbids.", "note", detail=Detail.PAGE))
-    return lead
+    count, new = sum(bool(one["here"]) for one in found["failures"]), sum(failure["new"] for failure in current)
+    return f"{count} distinct failures, {new} new" if current[1:] else ""
 
 
 def _run_count(found: CampaignDocument) -> int:
@@ -432,6 +432,8 @@ def step_after_no_violation(found: CampaignDocument, invocation: Invocation) -> 
     runs_root, larger = invocation.runs_root, invocation.larger_limit
     if "mistake" in found:
         return "correct the target file, and repeat the command"
+    if found["verdict"] == Verdict.FAIL.value:
+        return "change the settings that allow the surprises, or accept them by leaving out --strict"
     undecided = found["problems"] or found["unproven"]
     if saved := next((runs_root / run["run"] for run in undecided if run["run"]), None):
         return shlex.join(["splitbrain", "replay", str(saved)]) if found["problems"] else f"read {saved}/report.html"

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from splitbrain.harness.basics.outline import Block, Detail, Link, Row, Section, Span, Table, Text
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.basics.text import shortened
 from splitbrain.harness.campaign import coverage, isolation, situations
 from splitbrain.harness.campaign.coverage import NAMES_MAX
 from splitbrain.harness.campaign.situations import NOT_MEASURED, NOT_TESTED, ONLY_COMBINED, Cell, Rows
@@ -26,9 +25,6 @@ _IMPACT_ROWS = {
     "replicas agreed": "impact-replicas-agreed-again",
 }
 """The row of a run's report that a column quotes. A single node has no sides, so refusals need the whole section."""
-
-_DAMAGE_MAX, _SENTENCE_CHARS_MAX = 3, 200
-"""The sentences about damage that the brief view has for a target. The table shows where there is more."""
 
 _GAPS_MAX, _MEASUREMENTS_MAX = 6, 12
 """These limits keep the details of a target within a screen. The page has all gaps and measurements."""
@@ -87,7 +83,7 @@ def costs(found: CampaignDocument, runs_root: Path, *, is_short: bool) -> Iterat
     known = [row for row in rows if is_short and row["situation"] in names and row["outage"]]
     for target, table in situations.by_target(known).items():
         title = f"what each fault costs {target}, as far as it was measured"
-        yield Section(title, list(_situations(table._replace(damage=()), runs_root)), Detail.BRIEF)
+        yield Section(title, list(_situations(table, runs_root)), Detail.BRIEF)
 
 
 def isolation_tables(rows: Sequence[IsolationRow], runs_root: Path) -> Iterator[Section]:
@@ -118,9 +114,6 @@ def _situations(table: situations.Table, runs_root: Path) -> Iterator[Block]:
     if tested and (unmeasured := [heading for column, heading in enumerate(headings) if column not in columns]):
         yield Row("", f"not measured: {', '.join(unmeasured)}", detail=Detail.MORE)
     yield from (Row("", f"not tested: {sentence}") for sentence in table.impossible)
-    for place, (sentence, run) in enumerate(table.damage):
-        text = with_report(shortened(sentence, _SENTENCE_CHARS_MAX), Link(run, "impact"), runs_root)
-        yield Row("", text, detail=Detail.ALL if place < _DAMAGE_MAX else Detail.MORE)
     yield from _proofs(headings, tested, runs_root)
     yield Section("how to read this table", [Row("", _ABOUT_COSTS.format(table.workload))], Detail.PAGE, look="folded")
 

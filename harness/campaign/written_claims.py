@@ -22,6 +22,7 @@ from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.batch import judged_run
 from splitbrain.harness.campaign import situations
 from splitbrain.harness.campaign.isolation import SURVEY_SCHEDULE
+from splitbrain.harness.campaign.recording import MISHAP
 from splitbrain.harness.campaign.situations import Sample
 from splitbrain.harness.impact.figures import seconds_in_words
 from splitbrain.harness.impact.models import CONVERGES
@@ -128,7 +129,7 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     if situation is NO_FAULT:  # the short runs that measure the system have another load
         alike = [sample for sample in alike if sample.run.schedule == survey.SCHEDULE]
     # A gate cannot pass a run whose system does not come back.
-    if not alike or any(one.run.remark or one.run.is_outage or one.run.circumstances.stayed_down for one in own):
+    if not alike or any(_has_broken_down(one.run) for one in own):
         return
     related = [sample for sample in samples if _is_related(sample, situation, own)]
     if any(sample.has_waited_in_vain for sample in own):
@@ -155,6 +156,11 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     agreement = situations.agreement_of(related)
     if situations.agreement_of(alike) and agreement and agreement["agreed"] and CONVERGES in workload.expectations:
         yield _Claim(CONVERGES, CONVERGES)
+
+
+def _has_broken_down(run: Run) -> bool:
+    has_mishap = any(surprise.claim == MISHAP for surprise in run.surprises)
+    return has_mishap or run.is_outage or bool(run.remark or run.circumstances.stayed_down)
 
 
 def _has_no_failover(situation: Situation, samples: Sequence[Sample]) -> bool:

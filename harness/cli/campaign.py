@@ -82,6 +82,7 @@ class _Options(TypedDict):
     keep: str
     blind: bool
     verbose: bool
+    strict: NotRequired[bool]
     stop_on_violation: bool | None
     essentials: bool | None
     """Whether the search repeats earlier failures, makes tables only for databases, and passes once its essentials are
@@ -125,6 +126,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         cpu_budget_s=cpu_budget_s,
         stop_on_violation=bool(given["stop_on_violation"]),
         overtime_s=duration_s(given.get("overtime", 0)),
+        is_strict=given.get("strict", False),
     )
     families = None if bounds.families is None else expanded_families(bounds.families)
     is_brief = bool(given["essentials"])

@@ -32,6 +32,7 @@ def _search_options(*, seeds: str, budget: str, essentials: str, stop_on_violati
             help="Test earlier failures and the essentials first, and pass once that is done. "
             "Otherwise, a pass needs every claim.",
         ),
+        click.option("--strict", is_flag=True, help="Also fail on a surprise: a violation that no claim forbids."),
         options.workload_option(shown="all that the target supports"),
         options.nemesis_option(shown="all that apply"),
         options.cluster_option(default="sim"),

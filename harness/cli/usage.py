@@ -88,7 +88,7 @@ GROUPS = {
     "Faults": "--interval --nemesis-interval --keep-quorum",
     "Duration": "--time-limit --settle --cpu-budget --stop-on-violation",
     "Runs": "--seed --seeds --no-extra-runs --test-count --name --blind --jobs --ray",
-    "Verdict": "--baseline --update-baseline --strict-baseline --inconclusive",
+    "Verdict": "--strict --baseline --update-baseline --strict-baseline --inconclusive",
     "Output": "--runs --store --keep --keep-all --junit --sarif --markdown --csv --github --log-stderr "
     "--log-net-send --log-net-recv --verbose",
 }

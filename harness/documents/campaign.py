@@ -500,6 +500,51 @@ class TotalCounts(RunCounts):
     """The runs of both kinds since their target last changed. The coverage and the tables rest on these."""
 
 
+class Surprise(TypedDict):
+    """A violation that no claim forbids. Its run is a saved one with the fewest faults."""
+
+    target: str
+    workload: str
+    seen: str
+    anomalies: list[str]
+    when: str
+    applied: list[str]
+    """The fault families that took effect."""
+    promise: str
+    """What the vendor says about it. It may be empty, as may `remedy` and `source`."""
+    remedy: str
+    """The setting that avoids it."""
+    source: str
+    times: int
+    seed: int
+    run: str
+    command: str
+
+
+class UnseenExcuse(TypedDict):
+    """A weakened promise whose violation no run has shown. `runs` have tested it."""
+
+    promise: str
+    remedy: str
+    source: str
+    runs: int
+
+
+class Unexplored(TypedDict):
+    """Where a database may have further surprises."""
+
+    target: str
+    excuses: list[UnseenExcuse]
+    long_runs: int
+    """The number of long runs without faults that were judged."""
+    faults: list[str]
+    """The fault families under which no claim states, and no run has checked, the ideals of any workload."""
+    workloads: list[str]
+    """The workloads whose ideals no run has checked, and no claim states even without a fault."""
+    gaps: int
+    """The number of such combinations of a workload and a fault."""
+
+
 class CampaignDocument(RunCounts):
     """The result of a campaign. The verdict, the costs and `runs` cover one call: this invocation of the command."""
 
@@ -545,6 +590,9 @@ class CampaignDocument(RunCounts):
     amplification: list[Amplification]
     isolation: list[IsolationRow]
     situations: list[SituationRow]
+    surprises: NotRequired[list[Surprise]]
+    """Those of the current build. They fail the campaign only with `--strict`."""
+    unexplored: NotRequired[list[Unexplored]]
     profiles: NotRequired[dict[str, Annotated[JsonObject, declared_by("search.profile.StoredProfile")]]]
     essentials: NotRequired[list[EssentialDocument]]
     """Present for `splitbrain test`. One that is not done prevents a pass."""

@@ -5,7 +5,7 @@ The type parameters stand for the dataclasses of `harness.search`, which read an
 """
 
 from collections.abc import Mapping
-from typing import Annotated, TypedDict, TypeVar
+from typing import Annotated, NotRequired, TypedDict, TypeVar
 
 from pydantic import AfterValidator, Field, GetPydanticSchema
 
@@ -43,8 +43,29 @@ class TourEntry(TypedDict):
     """The reason for each situation that is impossible."""
 
 
+class ExcuseEntry(TypedDict):
+    """A weakened promise of a vendor. An empty `workload` stands for a loss of writes, and no `faults` for none."""
+
+    target: Text
+    workload: Text
+    faults: list[Text]
+    promise: Text
+    remedy: Text
+    source: Text
+
+
+class ProspectsEntry(TypedDict):
+    """Where the runs of a target look for surprises."""
+
+    excuses: Annotated[list[ExcuseEntry], Field(max_length=ITEMS_MAX)]
+    gaps: Named[list[Text]]
+    """The fault families under which no claim states the ideals of each workload. "" stands for no fault."""
+    is_strict: NotRequired[bool]
+    """Whether a surprise fails the invocation."""
+
+
 class ProfileEntry[Essential = JsonObject](TypedDict, total=False):
-    """The measurements of a target, or one of the last five fields. Older readers refuse new kinds of line."""
+    """The measurements of a target, or one of the last six fields. Older readers refuse new kinds of line."""
 
     target: str
     bounds: JsonObject
@@ -59,6 +80,7 @@ class ProfileEntry[Essential = JsonObject](TypedDict, total=False):
     essentials: Annotated[list[Essential], Field(max_length=ITEMS_MAX)]
     """What a pass of the latest invocation needs."""
     overload: OverloadResult
+    prospects: ProspectsEntry
     stopped: VerdictName
     """The best verdict that is left to the invocation, because an interrupt or an error has ended it early."""
 

@@ -76,7 +76,11 @@ else:
     _PlanFields = create_model(
         "_PlanFields",
         __base__=Strict,
-        **{name: (field.annotation, field) for name, field in Plan.model_fields.items() if name != "expect"},
+        **{
+            name: (field.annotation, field)
+            for name, field in Plan.model_fields.items()
+            if name not in ("expect", "ideals")
+        },
     )
 
 

@@ -27,6 +27,8 @@ from splitbrain.harness.plans.factories import checker_factory
 from splitbrain.harness.plans.loads import Offer, time_to_recover_s
 from splitbrain.harness.plans.plan import Plan
 
+IDEAL = "ideal:"
+
 
 def exceeds_claims(nemeses: Sequence[Nemesis]) -> bool:
     """Returns whether the faults change the rate of monotonic clocks, on which a target's claims may rely."""
@@ -46,6 +48,14 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
     the plan's workload and faults.
     """
     return [_with_default_bound(claim, plan, target) for claim in _selected(plan, target, nemeses)]
+
+
+def ideals_of(plan: Plan) -> list[Claim]:
+    """Returns a claim for each of the plan's `ideals`. Its ID begins with `IDEAL`."""
+    named = () if plan.expect else zip(_claim_ids(plan.ideals), plan.ideals, strict=True)
+    return [
+        _spelled(Claim.of(IDEAL + id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named
+    ]
 
 
 def _with_default_bound(claim: Claim, plan: Plan, target: Target) -> Claim:

@@ -29,7 +29,7 @@ from splitbrain.harness.contracts.workload import LoadTraits, Workload, traits_o
 from splitbrain.harness.history.faults import family_of, fault_spans
 from splitbrain.harness.plans import capacity, loads, regions
 from splitbrain.harness.plans import nemeses as planned_nemeses
-from splitbrain.harness.plans.claims import claims_of, suitable_expectations
+from splitbrain.harness.plans.claims import claims_of, ideals_of, suitable_expectations
 from splitbrain.harness.plans.factories import checker_factory, cluster_class, make, scenario_of, successor_of
 from splitbrain.harness.plans.loads import Offer, time_to_recover_s
 from splitbrain.harness.plans.migrations import Recording
@@ -223,7 +223,7 @@ def resolve(plan: Plan) -> Experiment:
         if upgrades and upgrades.meet_successor:
             upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
     with about("expect"):
-        claims = claims_of(plan, target, nemeses)
+        claims = [*claims_of(plan, target, nemeses), *ideals_of(plan)]
         judge.validate(
             claims, workload, checker_factory, partial(suitable_expectations, workload, target, plan.node_names)
         )

@@ -230,6 +230,7 @@ class Plan(Strict):
 
     - `expect`: the claims to check. If empty, the target's own claims for the workload are checked.
     - `skip`: the IDs of the target's claims that this run does not check.
+    - `ideals`: expectations that are checked beside the target's own claims, and so only if `expect` is empty.
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
     - `regions`: the nodes or roles of each region, and the round trips between regions.
@@ -299,6 +300,7 @@ class Plan(Strict):
     branch: Branch | None = None
     expect: list[EXPECTATION] = []
     skip: list[str] = []
+    ideals: list[EXPECTATION] = []
     budget: CheckBudget = CheckBudget()
     quotas: Quotas = Quotas()
     stop_on_violation: bool = False
@@ -377,7 +379,7 @@ class Plan(Strict):
             )
         return size
 
-    @field_validator("expect")
+    @field_validator("expect", "ideals")
     @classmethod
     def _expectations(cls, raw: list[Any]) -> list[Any]:
         for item in raw:

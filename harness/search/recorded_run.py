@@ -186,7 +186,13 @@ class Run:
     """Whether writes had not resumed when that fault ended."""
     circumstances: Annotated[Circumstances, _expendable(Circumstances.from_json, is_sparse=True)] = _USUAL
     remark: Text = ""
-    """What went wrong in a run that no claim covers, such as a node that did not start again."""
+    """The error or the outage with which a run that no claim covers has ended."""
+    ideal: Verdict | None = None
+    """The verdict on the expectations that the run checked beyond the claims, if it had any."""
+    surprises: Items[Annotated[Failure, _WITH_DEFAULTS]] = ()
+    """The violations that no claim forbids."""
+    reach: Named[Text] = field(default_factory=dict)
+    """The fault families that restarted `all nodes at once`, or only `a minority`, in a run that came to harm."""
     has_own_faults: StrictBool = False
     """Whether the target's tests have injected a fault themselves."""
     has_missed_load: StrictBool = False

@@ -13,7 +13,15 @@ from splitbrain.harness.contracts.abilities import STALLS
 from splitbrain.harness.contracts.nemesis import ONE_PRIMARY, PRIMARIES
 from splitbrain.harness.documents import reading
 from splitbrain.harness.history.events import markers
-from splitbrain.harness.history.faults import STARTING, FaultDocument, Status, fault_spans, nemesis_ops
+from splitbrain.harness.history.faults import (
+    STARTING,
+    Effect,
+    FaultDocument,
+    Status,
+    fault_spans,
+    installed_description,
+    nemesis_ops,
+)
 from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.search.scripts import HELD_S
 from splitbrain.harness.verdicts.crashes import RESTART, errors_by_node
@@ -72,6 +80,7 @@ class Observation(NamedTuple):
     is_controlled: bool = False
     is_down_at_heal: bool = False
     circumstances: Circumstances = Circumstances()
+    reach: Mapping[str, str] = {}
 
     @classmethod
     def of(cls, outcome: Outcome) -> Observation:
@@ -84,7 +93,23 @@ class Observation(NamedTuple):
         circumstances = _circumstances(outcome, situation, applied)
         if outcome.history is not None:
             circumstances = circumstances.model_copy(update={"stayed_down": stayed_down(outcome.history)})
-        return cls(_impact(outcome), situation, is_controlled, is_down_at_heal, circumstances)
+        return cls(_impact(outcome), situation, is_controlled, is_down_at_heal, circumstances, _reach(outcome, applied))
+
+
+def _reach(outcome: Outcome, applied: Sequence[FaultDocument]) -> dict[str, str]:
+    """Tells a blackout from a crash that the other replicas should have covered. Only a run with harm needs that."""
+    nodes = len(outcome.experiment.plan.node_names)
+    is_harmed = outcome.verdict is Verdict.FAIL or (outcome.impact and outcome.impact.figures.lost_writes)
+    reach = {}
+    for family in {fault["family"] for fault in applied} if is_harmed and nodes > 1 else ():
+        hits = [fault["nodes"] for fault in applied if fault["family"] == family]
+        if not installed_description(family).has(Effect.RESTARTS):
+            continue
+        if any(len(hit) == nodes for hit in hits):
+            reach[family] = "all nodes at once"
+        elif 0 < 2 * len({node for hit in hits for node in hit}) < nodes:
+            reach[family] = "a minority"
+    return dict(sorted(reach.items()))
 
 
 def _circumstances(outcome: Outcome, situation: str, applied: Sequence[FaultDocument]) -> Circumstances:
@@ -213,6 +238,10 @@ class Situation:
     lasts_s: float = _LASTS_S
     awaits_failover: bool = False
     includes: Callable[[FaultDocument], bool] = lambda fault: not _at_several_primaries(fault)
+
+    @property
+    def families(self) -> tuple[str, ...]:
+        return (self.family,) if self.family else ()
 
 
 def _of_the_primary(name: str, label: str, family: str) -> Situation:

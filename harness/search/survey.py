@@ -3,24 +3,27 @@
 
 They are measuring runs: they use up no seed, and the search does not depend on them. Each has one fault, a light load
 and the usual conditions, so that its figures describe the system. It checks the claims that cover its fault, if any.
+Where they fall short of a database's ideals, it also checks for lost writes.
 """
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from math import ceil
 
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.units import format_duration
-from splitbrain.harness.contracts.checker import NO_CLAIM, Claim
 from splitbrain.harness.contracts.workload import traits_of
 from splitbrain.harness.documents.campaign_record import TourEntry
 from splitbrain.harness.history.events import RACING
 from splitbrain.harness.history.faults import Effect, installed_description
+from splitbrain.harness.impact.losses import LOST_WRITES
 from splitbrain.harness.plans.factories import make, offer_of
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search import scripts, situations
 from splitbrain.harness.search.candidates import claimed_families
+from splitbrain.harness.search.ideals import Standards
 from splitbrain.harness.search.plans import with_reused_disks
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.recorded_run import Run
@@ -30,7 +33,6 @@ from splitbrain.harness.search.space import (
     SearchSpace,
     by_sight_of_losses,
     is_accepted,
-    measures_time,
     nodes_min,
 )
 
@@ -61,7 +63,7 @@ _UNCLAIMED_FIRST_SHARE, _UNCLAIMED_LATER_SHARE = 4, 1
 """The same if no claim covers a fault. The search then has no faults, so the survey has most of the runs."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Tour:
     """The situations of one target.
 
@@ -84,16 +86,25 @@ class Tour:
     def target(self) -> str:
         return self.space.target.name
 
+    @cached_property
+    def standards(self) -> Standards:
+        return Standards.of(self.space)
+
     def to_json(self) -> TourEntry:
         obstacles = {situation.name: why for situation in situations.ROWS if (why := self.obstacle(situation))}
         return {"workload": self.workload, "obstacles": obstacles}
+
+    def usual_families(self) -> Collection[str]:
+        """Returns the faults that the user has named, or else all that need no request."""
+        return self.families or [
+            name for name in plugins.names("nemeses") if not installed_description(name).on_request
+        ]
 
     def situations(self) -> list[Situation]:
         """Returns the situations that get runs of their own. Those whose faults a claim covers come first."""
         claimed = claimed_families(self.space)
         with_row = {situation.family for situation in situations.ROWS}
-        usual = (name for name in plugins.names("nemeses") if not installed_description(name).on_request)
-        unclaimed = [family for family in self.families or usual if family not in claimed]
+        unclaimed = [family for family in self.usual_families() if family not in claimed]
         others = [replace(situations.OTHER, family=family) for family in unclaimed if family not in with_row]
         possible = [situation for situation in (*situations.BY_URGENCY, *others) if not self.obstacle(situation)]
         # Where the user has set the timing, a run cannot add anything to those of the search under the same fault.
@@ -114,7 +125,7 @@ class Tour:
             return ""
         if self.families is not None and situation.family not in self.families:
             return "--nemesis excludes it"
-        nodes = self._nodes(situation)
+        nodes = self.nodes(situation)
         if situation in (situations.PRIMARY_KILLED, situations.PRIMARY_CUT_OFF) and nodes == 1:
             return "the system has only one node"
         fault = PluginSpec(name=situation.family, options=dict(situation.forms[0]))
@@ -129,7 +140,7 @@ class Tour:
 
     def fields(self, situation: Situation, profile: Profile, turn: int = 0) -> dict[str, Json]:
         """Returns the settings of a situation's run number `turn`, as a plan or a claim has them."""
-        space, nodes = self.space, self._nodes(situation)
+        space, nodes = self.space, self.nodes(situation)
         usual = space.trials[0].fields if space.trials else {}
         regions = {name: region.model_dump(exclude_unset=True) for name, region in space.bounds.regions.items()}
         # Any fault may cause a failover, so replicas first get the time to find each other.
@@ -151,18 +162,23 @@ class Tour:
             **self._faults(situation, turn, before_s, time_s),
         }
 
-    def plan(self, situation: Situation, profile: Profile, turn: int) -> Plan:
+    def plan(self, situation: Situation, profile: Profile, turn: int, ideals: Sequence[Json] | None = None) -> Plan:
+        if ideals is None:
+            ideals = [{LOST_WRITES: 0}] if self.standards.unpromised(self.workload, situation.families) else []
+        return self.completed(self.fields(situation, profile, turn), situation.families, ideals, profile, turn)
+
+    def completed(
+        self, fields: Mapping[str, object], families: Sequence[str], ideals: Sequence[Json], profile: Profile, turn: int
+    ) -> Plan:
+        """Returns the plan with a load and faults. It checks the `ideals`, and the claims that cover the `families`."""
         space = self.space
-        families = [situation.family] if situation.family else []
-        covering = [claim for claim in (*space.claims, *space.of_overload) if claim.speaks_for(self.workload, families)]
-        skipped = [claim.id for claim in covering if _needs_other_faults(claim, space)]
-        claims: dict[str, object] = {"skip": skipped} if len(covering) > len(skipped) else {"expect": [NO_CLAIM]}
-        fields = {
+        own = {
             "target": space.target,
             "recovery": scripts.time_to_recover_s(space, profile),
             "seed": profile.first_seed + turn,
         }
-        return with_reused_disks(space, profile, Plan.build(fields | claims | self.fields(situation, profile, turn)))
+        checks = self.standards.fields(self.workload, families, ideals)
+        return with_reused_disks(space, profile, Plan.build({**own, **checks, **fields}))
 
     def _load(self, situation: Situation, time_s: float) -> dict[str, Json]:
         """Returns the options of the workload. Without a fault, only a read right after a write can be stale."""
@@ -185,9 +201,9 @@ class Tour:
         return {"script": [{**times, situation.family: options}]}
 
     def _awaits_failover(self, situation: Situation) -> bool:
-        return situation.awaits_failover and self._nodes(situation) > 1
+        return situation.awaits_failover and self.nodes(situation) > 1
 
-    def _nodes(self, situation: Situation) -> int:
+    def nodes(self, situation: Situation) -> int:
         return self.space.bounds.nodes or max(_USUAL_NODES, nodes_min(situation.family) if situation.family else 1)
 
 
@@ -199,11 +215,6 @@ def _workload(space: SearchSpace) -> str | None:
     usable = [name for name in driven if is_accepted(target, PluginSpec(name=name, options={"rate": _RATE}))]
     claimed_first = sorted(usable, key=lambda name: name not in space.regimes)
     return next(iter(by_sight_of_losses(claimed_first)), None)
-
-
-def _needs_other_faults(claim: Claim, space: SearchSpace) -> bool:
-    """Returns whether a claim's threshold refers to the faults or the load of its own runs."""
-    return measures_time(claim) or claim in space.of_overload
 
 
 def _after_start_s(situation: Situation, profile: Profile) -> float:
@@ -278,10 +289,8 @@ def failover_plans(tours: Sequence[Tour], profiles: Mapping[str, Profile], earli
 
 def _stop(tour: Tour, situation: Situation, earlier: Sequence[Run]) -> _Stop:
     """Counts a situation's earlier runs. A run that measured the failover may have been one."""
-    families = (situation.family,) if situation.family else ()
-    alike = (
-        run for run in earlier if (run.target, run.workload, run.nemeses) == (tour.target, tour.workload, families)
-    )
+    key = tour.target, tour.workload, situation.families
+    alike = (run for run in earlier if (run.target, run.workload, run.nemeses) == key)
     # A run whose fault had no effect has no situation. It counts too, or it would be repeated for ever.
     own = [run for run in alike if run.schedule == SCHEDULE or (run.is_controlled and situation.awaits_failover)]
     return _Stop(tour, situation, sum(run.situation in (situation.name, "") for run in own))

@@ -111,6 +111,4 @@ def test_a_bundled_database_has_one_row_and_leaves_every_seed_to_the_search() ->
     survey = Survey([menu(PluginSpec(name="postgresql", options={"isolation": "repeatable-read"}), Bounds())])
     assert survey.rows == {"postgresql": ["repeatable-read"]}
     assert not survey.claims() and not any(map(survey.due, range(30)))
-    [plan] = survey.measuring_plans(1)
-    assert (plan.workload.name, plan.families) == ("append", [])
     assert not Survey([menu(PluginSpec(name="raft"), Bounds())]).rows

@@ -12,6 +12,7 @@ from splitbrain.harness.campaign import situations, written_claims
 from splitbrain.harness.campaign.coverage import missing_failovers
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.campaign.situations import situation_table
+from splitbrain.harness.campaign.surprises import distinct_surprises
 from splitbrain.harness.plans.plan import PluginSpec
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
@@ -97,7 +98,9 @@ def test_a_loss_in_one_failover_counts_against_the_model_of_another() -> None:
 def test_two_primaries_are_shown_and_leave_only_the_claim_about_the_outage(tmp_path: Path, tour: Tour) -> None:
     runs = measured(1), measured(2, rival_primaries=("n1", "n2"))
     assert cells(*runs)[3:] == ["not measured", "no: 2 primaries"]
-    assert [(proof.run, "n1 and n2" in proof.text) for proof in shown(*runs).damage] == [("raft/2", True)]
+    assert [(one["run"], "n1 and n2" in one["seen"]) for one in distinct_surprises(Record((), runs))] == [
+        ("raft/2", True)
+    ]
     assert list(claims_of(tmp_path, tour, *runs)) == ["primary-cut-off-outage"]
 
 
@@ -135,6 +138,7 @@ def test_the_outputs_of_a_generated_campaign_agree(tmp_path: Path, tour: Tour, s
     page = write_campaign(tmp_path / "page.html", answer, tmp_path).read_text()
     claims = claims_of(tmp_path, tour, *runs)
     words = situations.by_target(answer["situations"])["raft"]
+    assert bool(answer["surprises"]) == any(run.impact.lost_writes and not run.failures for run in runs)
     untested = [name for line in terminal if "not tested" in line for name in line.split(": ")[1].split(", ")]
     assert all(escape(cell.text) in page for row in words.rows for cell in row if cell.is_known)
     for row in answer["situations"]:
@@ -146,10 +150,8 @@ def test_the_outputs_of_a_generated_campaign_agree(tmp_path: Path, tour: Tour, s
         assert is_counted == bool(loss and loss["count"])
         assert is_counted == any(line.startswith(f"  {label}  ") and "40 of 646" in line for line in terminal)
         is_forbidden = any(run.failures for run in own)
-        is_excused = any(
-            proof.text.startswith(f"{label}: ") and "no claim forbids" in proof.text for proof in words.damage
-        )
-        assert is_excused == (is_counted and not is_forbidden)
+        if is_counted and not is_forbidden:
+            assert any("lost-write" in surprise["anomalies"] for surprise in answer["surprises"])
         if is_counted or is_forbidden:
             assert loss is None or loss["count"]
             assert claims.get(f"{name}-lost-writes", {}).get("expect") != {"lost-writes": 0}

@@ -10,6 +10,7 @@ from splitbrain.harness.campaign import situations
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.campaign.situations import situation_table
 from splitbrain.harness.campaign.summary import Invocation, outline
+from splitbrain.harness.campaign.surprises import distinct_surprises
 from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
@@ -117,10 +118,10 @@ def test_a_loss_is_a_measurement_unless_a_claim_forbids_it(capsys: pytest.Captur
     lossy = measured(lost_writes=217, models=LOSSY)
     answer = document("nightly", Record((CALL,), (lossy, ran(2, PASS))), 0, 1.0)
     draw(outline(answer, Invocation(Path("runs"))))
-    sentence = "217 of 646 acknowledged writes were lost, which no claim forbids: runs/raft/1/report.html"
-    assert f"primary cut off: {sentence}" in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert "217 of 646 acknowledged writes were lost" in printed and "runs/raft/1/report.html" in printed
     assert answer["exit_code"] == 0
-    assert not shown(replace(lossy, verdict=FAIL, failures=ran(1, FAIL).failures)).damage
+    assert not distinct_surprises(Record((CALL,), (replace(lossy, verdict=FAIL, failures=ran(1, FAIL).failures),)))
 
 
 def test_a_failure_does_not_hide_the_rows_that_are_known(capsys: pytest.CaptureFixture[str]) -> None:
