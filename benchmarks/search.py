@@ -1,7 +1,7 @@
 """Measures which known bugs the default campaign finds, and how much CPU time it needs.
 
 A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `disks`, `mutants`, `held-out`, `defects`,
-`engines`, `held-out-engines`, `jepsen`, `jepsen-reported`, `stores`, `locks` or `controls`.
+`engines`, `held-out-engines`, `jepsen`, `jepsen-surprises`, `jepsen-reported`, `stores`, `locks` or `controls`.
 
 Each bug gets one campaign for each of `--repeat` first seeds. The campaign ends when a run shows that bug,
 or when it has used its budget. A bug is found if most of its campaigns find it, and gets no further campaign once
@@ -22,7 +22,7 @@ from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
 from benchmarks.searching import campaigns, defects, engines, installation, jepsen, mutants, rows, stores, systems
-from benchmarks.searching.case import JEPSEN, JEPSEN_REPORTED, Case, Workplace
+from benchmarks.searching.case import JEPSEN, JEPSEN_REPORTED, JEPSEN_SURPRISES, Case, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
 from benchmarks.searching.summary import describe, summary
@@ -113,7 +113,7 @@ def main() -> None:
         if not options.report:
             measure(cases, options, workplace, results)
         print("\n".join(summary(cases, rows.read(results))))
-        if any(case.group in (JEPSEN, JEPSEN_REPORTED) for case in cases):
+        if any(case.group in (JEPSEN, JEPSEN_SURPRISES, JEPSEN_REPORTED) for case in cases):
             print(jepsen.scope())
 
 

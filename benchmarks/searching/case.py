@@ -12,7 +12,7 @@ from splitbrain.harness.selftest.selftest import APART
 SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"
 DISKS, STORES, LOCKS = "disks", "stores", "locks"
 ENGINES, HELD_OUT_ENGINES = "engines", "held-out-engines"
-JEPSEN, JEPSEN_REPORTED = "jepsen", "jepsen-reported"
+JEPSEN, JEPSEN_SURPRISES, JEPSEN_REPORTED = "jepsen", "jepsen-surprises", "jepsen-reported"
 MUTANTS, HELD_OUT, DEFECTS, CONTROLS = "mutants", "held-out", "defects", "controls"
 
 BUDGET_S = 150

@@ -1,7 +1,8 @@
 """The cases of `benchmarks/systems/jepsen/`: the findings of Jepsen's analyses since 2019.
 
 Many findings are behaviour that the vendor documents, so that no default claim forbids it. Each finding is therefore a
-case of two groups. `jepsen` demands a failure, whereas `jepsen-reported` also accepts an entry in a campaign's tables.
+case of three groups. `jepsen` demands a failure, `jepsen-surprises` a surprise on the first screen, and
+`jepsen-reported` either of the two. An entry in a table does not count.
 """
 
 from collections.abc import Callable
@@ -9,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from benchmarks.searching.case import JEPSEN, JEPSEN_REPORTED, Case
+from benchmarks.searching.case import JEPSEN, JEPSEN_REPORTED, JEPSEN_SURPRISES, Case
 from benchmarks.systems.jepsen import findings
 from benchmarks.systems.jepsen.findings import FINDINGS, Finding
 from splitbrain.harness.search.recorded_run import Run
@@ -23,6 +24,7 @@ UNMEASURED = Path(findings.__file__).with_name("unmeasured.yaml")
 def cases() -> list[Case]:
     return [
         *(_case_of(finding, JEPSEN, finding.is_failure) for finding in FINDINGS),
+        *(_case_of(finding, JEPSEN_SURPRISES, finding.is_surprise) for finding in FINDINGS),
         *(_case_of(finding, JEPSEN_REPORTED, finding.is_reported) for finding in FINDINGS),
     ]
 

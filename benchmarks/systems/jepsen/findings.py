@@ -9,10 +9,14 @@ from pathlib import Path
 from benchmarks.searching.case import digest
 from benchmarks.searching.circumstances import Circumstances
 from benchmarks.searching.defects import CIRCUMSTANCES, symptoms
+from benchmarks.searching.watching import NAME
 from benchmarks.systems.jepsen import deployments
 from benchmarks.systems.jepsen.deployments import Deployment
-from splitbrain.harness.impact.isolation import LOST_WRITE, notable_anomalies
-from splitbrain.harness.search.recorded_run import Run
+from splitbrain.harness.campaign.surprises import BRIEF_MAX, distinct_surprises, occasion_of
+from splitbrain.harness.documents.campaign import Surprise
+from splitbrain.harness.impact.isolation import LOST_WRITE
+from splitbrain.harness.search.record import FOLDER, Record
+from splitbrain.harness.search.recorded_run import RECORD_FILE, Run
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,12 +42,17 @@ class Finding:
         """Returns whether a run violates a claim in the way of the finding."""
         if not run.failures or not self._fits(runs, run):
             return False
-        return not symptoms(runs / run.folder).isdisjoint(self.anomalies)
+        return not (symptoms(runs / run.folder) - _only_surprising(run)).isdisjoint(self.anomalies)
+
+    def is_surprise(self, runs: Path, run: Run) -> bool:
+        """Returns whether the first screen names the finding as a surprise, once the run has ended."""
+        shown = (surprise for surprise in _first_screen(runs, run) if surprise["when"] == occasion_of(run))
+        is_named = any(not set(surprise["anomalies"]).isdisjoint(self.anomalies) for surprise in shown)
+        return is_named and not _anomalies_of(run).isdisjoint(self.anomalies) and self._fits(runs, run)
 
     def is_reported(self, runs: Path, run: Run) -> bool:
-        """Returns whether a run fails in the way of the finding, or adds it to one of the campaign's tables."""
-        is_measured = not _measured_anomalies(run).isdisjoint(self.anomalies)
-        return (is_measured and self._fits(runs, run)) or self.is_failure(runs, run)
+        """Returns whether the first screen names the finding in either way."""
+        return self.is_failure(runs, run) or self.is_surprise(runs, run)
 
     def _fits(self, runs: Path, run: Run) -> bool:
         level = run.isolation.requested if run.isolation else None
@@ -52,10 +61,25 @@ class Finding:
         return self.workload in ("", run.workload) and self.circumstances.fit(runs, run)
 
 
-def _measured_anomalies(run: Run) -> set[str]:
-    """Returns what the tables of isolation levels and of fault costs list for a run, whatever is claimed."""
-    anomalies = set(notable_anomalies(run.isolation.anomalies, run.isolation.refuted)) if run.isolation else set()
-    return anomalies | {LOST_WRITE} if run.impact and run.impact.lost_writes else anomalies
+def _first_screen(runs: Path, run: Run) -> list[Surprise]:
+    """Returns the surprises that the campaign would print by default if it ended with the run."""
+    file = runs / FOLDER / NAME / RECORD_FILE
+    if run.failures or not _anomalies_of(run):
+        return []
+    record = Record.read(file.read_bytes().splitlines(), str(file))
+    so_far = record.runs[: record.runs.index(run) + 1]
+    return distinct_surprises(replace(record, runs=so_far))[:BRIEF_MAX]
+
+
+def _anomalies_of(run: Run) -> set[str]:
+    lost = {LOST_WRITE} if run.impact and run.impact.lost_writes else set()
+    return lost | {surprise.anomaly for surprise in run.surprises}
+
+
+def _only_surprising(run: Run) -> set[str]:
+    """Returns the names that are in a failed run's verdict only because it has also violated an ideal."""
+    surprising = {name for surprise in run.surprises for name in (surprise.anomaly, surprise.claim)}
+    return surprising - {name for failure in run.failures for name in (failure.anomaly, failure.claim)}
 
 
 _LOSS = ("lost", LOST_WRITE)

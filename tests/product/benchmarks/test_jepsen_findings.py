@@ -15,11 +15,13 @@ from benchmarks.searching import campaigns, jepsen, rows
 from benchmarks.searching.case import Case, Subject, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import by_bug
-from benchmarks.searching.watching import Watched
+from benchmarks.searching.watching import NAME, Watched
 from benchmarks.systems.jepsen.findings import FINDINGS
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.campaign.surprises import BRIEF_MAX
 from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.impact.isolation import Reading
+from splitbrain.harness.search.record import Recorder
 from splitbrain.harness.search.recorded_run import Failure, Run
 
 CASES = {case.name: case for case in jepsen.cases()}
@@ -72,20 +74,40 @@ def test_a_failure_of_another_kind_does_not_count(tmp_path: Path) -> None:
     assert shown("nats-2.12", tmp_path, run) == []
 
 
-def test_a_loss_that_no_claim_forbids_is_only_reported(tmp_path: Path) -> None:
+def recorded(runs: Path, *ended: Run) -> Run:
+    """Appends runs to the record of the benchmark's campaign, and returns the last."""
+    with Recorder(runs, NAME) as recorder:
+        for run in ended:
+            recorder.append({"measuring": run.to_json()})
+    return ended[-1]
+
+
+def as_surprise(finding: str) -> list[str]:
+    return [f"jepsen-surprises/{finding}", f"jepsen-reported/{finding}"]
+
+
+def test_a_loss_that_no_claim_forbids_is_a_surprise(tmp_path: Path) -> None:
     run = stored_run(tmp_path, fault("power", *ALL_NODES))
-    assert shown("nats-2.12", tmp_path, replace(run, impact=Impact(lost_writes=0))) == []
+    assert shown("nats-2.12", tmp_path, recorded(tmp_path, replace(run, impact=Impact(lost_writes=0)))) == []
     lossy = replace(run, impact=Impact(lost_writes=2))
-    assert shown("nats-2.12", tmp_path, lossy) == ["jepsen-reported/nats-power-loss"]
-    assert shown("nats-2.12", tmp_path, replace(lossy, folder="")) == []
+    assert shown("nats-2.12", tmp_path, recorded(tmp_path, replace(lossy, folder=""))) == []
+    assert shown("nats-2.12", tmp_path, recorded(tmp_path, lossy)) == as_surprise("nats-power-loss")
 
 
 @pytest.mark.parametrize(
-    ("level", "expected"), [("repeatable-read", ["jepsen-reported/postgresql-repeatable-read"]), ("read-committed", [])]
+    ("level", "expected"), [("repeatable-read", as_surprise("postgresql-repeatable-read")), ("read-committed", [])]
 )
 def test_an_anomaly_counts_only_at_the_level_of_the_finding(tmp_path: Path, level: str, expected: list[str]) -> None:
-    isolation = Reading(requested=level, refuted=2, anomalies={"G2-item": 1})
-    assert shown("postgresql", tmp_path, replace(stored_run(tmp_path), isolation=isolation)) == expected
+    in_table = replace(stored_run(tmp_path), isolation=Reading(requested=level, refuted=2, anomalies={"G2-item": 1}))
+    assert shown("postgresql", tmp_path, recorded(tmp_path, in_table)) == []
+    surprising = replace(in_table, surprises=(Failure(level, "G2-item", "a cycle", ""),))
+    assert shown("postgresql", tmp_path, recorded(tmp_path, surprising)) == expected
+
+
+def test_a_surprise_below_the_first_screen_does_not_count(tmp_path: Path) -> None:
+    others = [replace(PASSED, surprises=(Failure("claim", f"type-{n}", "", ""),)) for n in range(BRIEF_MAX)]
+    lossy = replace(stored_run(tmp_path, fault("power", *ALL_NODES)), impact=Impact(lost_writes=2))
+    assert shown("nats-2.12", tmp_path, recorded(tmp_path, *others, lossy)) == []
 
 
 def test_the_findings_of_a_deployment_share_one_campaign(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
