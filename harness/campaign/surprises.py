@@ -218,7 +218,7 @@ def _rows_of_unexplored(left: Unexplored, target: str) -> Iterator[Row]:
         remedy = f"; to avoid it, {excuse['remedy']}" if excuse["remedy"] else ""
         effort = f", in {runs_in_words(excuse['runs'])}" if excuse["runs"] else ""
         label = "not seen" if excuse["runs"] else "untested"
-        yield _row(label, f"{target}the vendor's warning{effort}: {excuse['promise']}{remedy}")
+        yield _row(label, f"{target}a weakened promise{effort}: {excuse['promise']}{remedy}")
     names = [*map(family_in_words, left["faults"]), *(f"the workload {name}" for name in left["workloads"])]
     if left["gaps"] and not names:
         names = [f"{left['gaps']:,} of the combinations of a workload and a fault"]

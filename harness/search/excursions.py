@@ -265,10 +265,10 @@ def _entry(prediction: _Prediction) -> ExcuseEntry:
 
 def _gaps(tour: Tour) -> Iterator[tuple[str, str]]:
     """Yields each workload with each fault family, or "" for none. The faults that no claim covers come first."""
-    families = [name for name in tour.usual_families() if not tour.obstacle(replace(OTHER, family=name))]
+    possible = [name for name in tour.usual_families() if not tour.obstacle(replace(OTHER, family=name))]
     standards = tour.standards
-    families.sort(key=lambda name: any(claim.speaks_for(claim.workload, [name]) for claim in standards.claims))
-    for family in (*families, ""):
+    claimed = [name for name in possible if any(one.speaks_for(one.workload, [name]) for one in standards.claims)]
+    for family in (*(name for name in possible if name not in claimed), "", *claimed):
         for workload in by_sight_of_losses(standards.ideals):
             if standards.unpromised(workload, [family] if family else []):
                 yield workload, family

@@ -18,7 +18,7 @@ from splitbrain.harness.contracts.workload import traits_of
 from splitbrain.harness.documents.campaign_record import TourEntry
 from splitbrain.harness.history.events import RACING
 from splitbrain.harness.history.faults import Effect, installed_description
-from splitbrain.harness.impact.losses import LOST_WRITES
+from splitbrain.harness.impact.losses import LOST_WRITES, loss_checkers
 from splitbrain.harness.plans.factories import make, offer_of
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search import scripts, situations
@@ -163,8 +163,11 @@ class Tour:
         }
 
     def plan(self, situation: Situation, profile: Profile, turn: int, ideals: Sequence[Json] | None = None) -> Plan:
+        """By default, the unpromised ideals are reduced to lost writes, if the workload can show those."""
         if ideals is None:
-            ideals = [{LOST_WRITES: 0}] if self.standards.unpromised(self.workload, situation.families) else []
+            ideals = self.standards.unpromised(self.workload, situation.families)
+            if ideals and loss_checkers(make("workloads", PluginSpec(name=self.workload), concurrency=CLIENTS)):
+                ideals = [{LOST_WRITES: 0}]
         return self.completed(self.fields(situation, profile, turn), situation.families, ideals, profile, turn)
 
     def completed(

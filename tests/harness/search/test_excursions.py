@@ -110,4 +110,5 @@ def test_every_ideal_of_a_bundled_database_suits_its_workload(name: str) -> None
     for workload, ideals in tour.standards.ideals.items():
         plan = replace(tour, workload=workload).plan(NO_FAULT, Profile(), turn=0, ideals=ideals)
         assert len(resolve(plan).claims) >= len(ideals)
+        assert resolve(replace(tour, workload=workload).plan(DAMAGED_FILES, Profile(), turn=0)).plan.ideals
     assert resolve(tour.plan(DAMAGED_FILES, Profile(), turn=0)).plan.ideals == [{"lost_writes": 0}]
