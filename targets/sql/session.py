@@ -353,7 +353,10 @@ def promises_of(model: str) -> dict[str, Any]:
 def ideals_at(level: str) -> dict[str, list[Any]]:
     """Returns what the name of an isolation level leads users to expect."""
     expected = promises_of(level)
-    return {name: [expected[name], *[NO_LOSS] * (name in HIDING_LOSSES)] for name in expected}
+    ideals = {name: [expected[name], *[NO_LOSS] * (name in HIDING_LOSSES)] for name in expected}
+    if level == REPEATABLE_READ:  # its checker looks for cycles, and not for reads that change within a transaction
+        ideals["append"].append("read-atomic")
+    return ideals
 
 
 def despite_lost_commits(expected: Mapping[str, Any]) -> dict[str, Any]:

@@ -61,7 +61,7 @@ def test_excuses_that_share_a_run_keep_their_ideals() -> None:
 
 def test_a_level_is_held_to_the_model_of_its_name() -> None:
     [(plan, _, _)] = explorer("postgresql", isolation="repeatable-read").first_runs()
-    assert (plan.workload.name, plan.families, plan.ideals) == ("append", [], ["repeatable-read"])
+    assert (plan.workload.name, plan.families, plan.ideals) == ("append", [], ["repeatable-read", "read-atomic"])
 
 
 def test_long_runs_have_many_clients_on_fresh_keys_and_a_third_of_the_time() -> None:
