@@ -62,7 +62,7 @@ from splitbrain.harness.verdicts.attempts import TXN
 from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad, Sample
 from splitbrain.harness.verdicts.coverage import coverage
 from splitbrain.harness.verdicts.failovers import removed_nodes
-from splitbrain.harness.verdicts.judge import PROBES
+from splitbrain.harness.verdicts.judge import PROBES, has_wrong_answer
 
 _Step = Callable[[], Coroutine[Any, Any, None]]
 
@@ -186,7 +186,7 @@ class Probes:
     def _while_short(self, ctx: Context) -> Liftable:
         """Writes would hide what the last fault has lost, unless the load has had its chance to overwrite that."""
         history = self._history()
-        if not (faults := recovery.injected_faults(history)) or _may_stop_for_good(history):
+        if not (faults := recovery.injected_faults(history)) or self._needs_no_wait(history):
             return None
         load, healed_ns = self._recorded(history), recovery.last_heal_ns(history)
         since_heal = load.between(healed_ns, None, limit=SAMPLE_MAX)
@@ -255,6 +255,11 @@ class Probes:
 
         return Deferred(phase)
 
+    def _needs_no_wait(self, history: History) -> bool:
+        """A system may stop for good after damage to its files. After a wrong answer, the run has failed anyway."""
+        is_damaged = any(fault.has(Effect.DAMAGES) for fault in recovery.injected_faults(history))
+        return is_damaged or any(has_wrong_answer(claim.expect, history) for claim in self._experiment.claims)
+
     def _history(self) -> History:
         return History(self._journal.recorder.history())
 
@@ -291,13 +296,13 @@ class Probes:
         may_wait = (
             self._experiment.plan.settle or _keeps_failing(history) or rule.unconfirmed_functions(history, answers)
         )
-        is_needed = self._bound_s or (has_changed and may_wait and not _may_stop_for_good(history))
+        is_needed = self._bound_s or (has_changed and may_wait and not self._needs_no_wait(history))
         return partial(self._compare, history) if is_needed and any(answers.served) else None
 
     async def _compare(self, history: History) -> None:
         """Records the end of the comparison even if a shortfall has cut it short."""
         log, prober = ProbeLog(self._journal, self._experiment.workload, history), self.baseline.prober
-        allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
+        allowed_s = 0 if self._needs_no_wait(history) else self._allowed_s
         load, may_pass, keys = self._recorded(history), True, 0
         if prober:
             deadline = Wait(self._journal, recovery.last_heal_ns(history), self._bound_s)
@@ -349,10 +354,6 @@ def _never_drawn(workload: Workload) -> set[str]:
     """Returns the kinds of operation that have no share in a workload's mix. Only probes and final reads make them."""
     mix = workload.mix
     return {f for f, share in mix.items() if not share} if isinstance(mix, Mapping) else set()
-
-
-def _may_stop_for_good(history: History) -> bool:
-    return any(fault.has(Effect.DAMAGES) for fault in recovery.injected_faults(history))
 
 
 def _keeps_failing(history: History) -> bool:

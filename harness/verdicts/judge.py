@@ -369,18 +369,27 @@ _DECODING_ERROR = "DecodeError"
 def with_replies(claim: ClaimVerdict, history: History) -> ClaimVerdict:
     """Returns the verdict on a claim in the light of the run's unusable replies."""
     expect = Expectation.parse(claim.expect)
-    if expect.negated or expect.name in _ABOUT_PROCESSES:
+    if not (unusable := _unusable_replies(expect, history)):
         return claim
-    unusable = rows_with_error(history, "type", _is_unusable)
-    if flow := expect.options.get(FLOW_OPTION):
-        unusable = [row for row in unusable if str(history[row].key).startswith(f"{flow}/")]
-    if not unusable:
-        return claim
-    if expect.name not in _ABOUT_AVAILABILITY and (wrong := _wrong_answers(history, unusable)):
+    if wrong := _wrong_answers(expect, history, unusable):
         return _violated(claim, history, wrong)
     if claim.verdict is not Verdict.PASS:
         return claim
     return claim.assuming([_assumption(history[unusable[0]], len(unusable))])
+
+
+def has_wrong_answer(expect: Expectation, history: History) -> bool:
+    """Returns whether a reply has violated an expectation, whatever else happens in the run."""
+    return bool(_wrong_answers(expect, history, _unusable_replies(expect, history)))
+
+
+def _unusable_replies(expect: Expectation, history: History) -> Sequence[int]:
+    if expect.negated or expect.name in _ABOUT_PROCESSES:
+        return []
+    unusable = rows_with_error(history, "type", _is_unusable)
+    if flow := expect.options.get(FLOW_OPTION):
+        return [row for row in unusable if str(history[row].key).startswith(f"{flow}/")]
+    return unusable
 
 
 def _is_unusable(error: Mapping[str, Any]) -> bool:
@@ -390,7 +399,9 @@ def _is_unusable(error: Mapping[str, Any]) -> bool:
     return name in _PARSING_ERRORS or name.endswith(_DECODING_ERROR)
 
 
-def _wrong_answers(history: History, unusable: Sequence[int]) -> list[int]:
+def _wrong_answers(expect: Expectation, history: History, unusable: Sequence[int]) -> list[int]:
+    if expect.name in _ABOUT_AVAILABILITY:
+        return []
     damages = (
         fault for fault in fault_spans(history) if fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED
     )
