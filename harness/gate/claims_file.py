@@ -76,11 +76,7 @@ else:
     _PlanFields = create_model(
         "_PlanFields",
         __base__=Strict,
-        **{
-            name: (field.annotation, field)
-            for name, field in Plan.model_fields.items()
-            if name not in ("expect", "ideals")
-        },
+        **{name: (field.annotation, field) for name, field in Plan.model_fields.items() if name != "expect"},
     )
 
 

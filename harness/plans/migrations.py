@@ -38,7 +38,7 @@ _SWITCHES = ("extra_reads", "systematic_crashes", "track_primary")
 _BEFORE_THE_FIELD = {"arrivals": "adaptive", "patience": 0.0, "statements": []}
 """The value that describes what a run did before plans had the field."""
 
-_UNHASHED = {"patience", "served_min", "await_failovers", "statements", "recovery_check"}
+_UNHASHED = {"patience", "served_min", "await_failovers", "statements", "recovery_check", "ideals"}
 """The fields that plans gained after gates had begun to store hashes of them."""
 
 _LOST_WRITES = "lost-writes"

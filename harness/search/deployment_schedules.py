@@ -150,7 +150,7 @@ def _joining_members(subject: Subject, group: Sequence[str]) -> Schedule:
     return ScriptedSchedule(
         "joining-members",
         in_turn([Step(shrinking, _WORKING_S, after_s=_YOUNG_S)]),
-        load=Load(rates=(50, 100), crowds=0, symptom=LOST_WRITES),
+        load=Load(rates=(50,), crowds=0, symptom=LOST_WRITES),
         conditions=Conditions(nodes=(USUAL_NODES,), slow=[LATENCY], is_harsh=True),
         afterwards_s=_JOINING_S,
     )

@@ -57,6 +57,7 @@ WITH_EVERY_FIELD = run_with(
     refused=("io_uring_setup",),
     server_errors=ServerErrors(3, 100, (("code 11: busy", 3),)),
     is_unconnected=True,
+    traits=("deletions",),
 )
 
 

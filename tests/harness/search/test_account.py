@@ -121,7 +121,7 @@ def test_an_outage_that_ended_early_with_the_load_does_not_count(tmp_path: Path,
     times = {"id": "kill-1", "status": "applied", "start_ns": 0, "end_ns": lasted_s * 10**9}
     faults = [span("kill", {}, {"n1": APPLIED}) | times]
     outcome: Any = SimpleNamespace(
-        folder=RunFolder(tmp_path), faults=faults, claims=[], stats={}, isolation=None, history=None
+        verdict=PASS, folder=RunFolder(tmp_path), faults=faults, claims=[], stats={}, isolation=None, history=None
     )
     outcome.experiment, outcome.impact, outcome.unconnected = observer.experiment, None, None
     assert bool(observer.seen(outcome).applied) == counts

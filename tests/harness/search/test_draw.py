@@ -36,7 +36,8 @@ def test_every_plan_can_be_run_and_is_judged_on_a_promise(target: str) -> None:
         assert plan.seed == seed
         assert any(not claim.expect.negated for claim in experiment.claims)
         assert all(need_met(need) for nemesis in experiment.nemeses for need in nemesis.needs)
-        assert plan.nodes > 3 or "membership" not in plan.families
+        shrinks_on_purpose = any("down_to" in entry.options for entry in plan.script)
+        assert plan.nodes > 3 or "membership" not in plan.families or shrinks_on_purpose
 
 
 def need_met(need: str) -> bool:

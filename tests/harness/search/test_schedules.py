@@ -76,7 +76,8 @@ def test_a_store_without_trials_gets_every_strong_schedule() -> None:
     assert [name for name, matches in STRONG.items() if not any(map(matches, drawn))] == []
     changing = [plan for plan in drawn if has(plan, "membership")]
     assert any(has(plan, "partition", grudges="halves") for plan in changing)
-    assert {plan.nodes for plan in changing} == {4, 5}
+    growing = [plan for plan in changing if any("down_to" in options for options in options_of(plan, "membership"))]
+    assert growing and {plan.nodes for plan in changing if plan not in growing} == {4, 5}
 
 
 @pytest.mark.system
