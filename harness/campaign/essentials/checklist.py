@@ -46,7 +46,7 @@ _REPEATED_OUTCOMES = 3
 """The outcomes that are repeated on all members of a group. Those that a sweep sees first are the most common."""
 
 _RESTARTS_COST = 4.0
-"""The nominal CPU seconds that the restarts for either may cost. A program that is dear to restart gets fewer."""
+"""The nominal CPU seconds that the restarts for one item may cost. A program that is dear to restart gets fewer."""
 
 _LOST_MESSAGES = 3
 """A sweep begins with the requests that change data, and a caller seldom has more kinds of them on its main path."""
@@ -56,6 +56,7 @@ def checklist(space: SearchSpace, profile: Profile, runs: Sequence[Run]) -> list
     """Returns the essentials of a target. `runs` are those that count, and may show that an item does not apply."""
     subject = Subject(space, profile, 0, Random(profile.first_seed))
     roles = _stoppable_roles(subject, runs)
+    # Each choice has alternatives, of which the first possible one is listed.
     choices: list[Iterable[Essential]] = [
         _contention(subject),
         *(_kills(subject, role, len(roles)) for role in roles),
@@ -140,7 +141,7 @@ def _stop_signals(subject: Subject, role: str, roles: int) -> Iterator[Essential
     yield _repeated(subject, noun, f"{noun}s", "restart", _named(subject, role), roles)
 
 
-def _total_losses(subject: Subject, roles: Sequence[str]) -> Iterator[Iterator[Essential]]:
+def _total_losses(subject: Subject, roles: Sequence[str]) -> Iterator[list[Essential]]:
     """Yields the power losses that discard all unsynced data, for each role that changes files.
 
     If none was seen to, the most called role gets them, or else the whole system. A kill does as much to a caller.
@@ -151,11 +152,11 @@ def _total_losses(subject: Subject, roles: Sequence[str]) -> Iterator[Iterator[E
 
     callees = [link.callee for link in subject.dependencies]
     if writers := [role for role in roles if role in subject.writers]:
-        yield from (iter([of_role(_named(subject, role), len(writers))]) for role in writers)
+        yield from ([of_role(_named(subject, role), len(writers))] for role in writers)
     elif callees:
-        yield map(of_role, sorted((role for role in roles if role in callees), key=callees.count, reverse=True))
+        yield [of_role(role) for role in sorted(roles, key=callees.count, reverse=True) if role in callees]
     elif roles:
-        yield iter([of_role("")])
+        yield [of_role("")]
 
 
 def _crashes_during_writes(subject: Subject, roles: Sequence[str], runs: Sequence[Run]) -> Iterator[Essential]:
@@ -255,10 +256,10 @@ def _deployment_faults(subject: Subject, roles: Sequence[str], runs: Sequence[Ru
 
     A run that has aimed at one in vain shows that it does not apply, as when callers know the address without a lookup.
     """
+    completed = [run for run in runs if run.ops and not (run.is_broken or run.failures)]
     for role in roles:
         for variant, text in ((ONE_PROCESS, "a kill of one process"), (NEW_ADDRESS, "a change of the address")):
             essential = Essential("deployment", text, "kill", _named(subject, role), variant)
-            completed = [run for run in runs if run.ops and not (run.is_broken or run.failures)]
             if has_hit(essential, completed) or not has_place(essential, completed):
                 yield essential
 
@@ -306,10 +307,10 @@ def _stated_claims(subject: Subject, essentials: Sequence[Essential]) -> Iterato
     for claim in space.claims:
         if (claim.workload, claim.id) not in required or claim.expect.name in DEFAULT_CLAIMS:
             continue
-        of_peers = [("partition",), ("pause",) * measures_time(claim)] * has_partition
-        choices = (
-            _first_possible(subject, _under(space, claim, families)) for families in (("kill", "power"), *of_peers)
-        )
+        alternatives = [["kill", "power"]]
+        if has_partition:
+            alternatives += [["partition"], ["pause"]] if measures_time(claim) else [["partition"]]
+        choices = (_first_possible(subject, _under(space, claim, families)) for families in alternatives)
         if usual := [essential for essential in choices if essential]:
             yield from usual
         elif other := _first_possible(subject, _under(space, claim, (*claimed_families(space), ""))):
