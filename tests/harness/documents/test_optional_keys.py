@@ -20,7 +20,7 @@ FIELD = re.compile(r"[a-z][a-z0-9_]*")
 WRITTEN_ELSEWHERE = {
     *("is_rare", "stable_latency_ms"),  # by the core
     *("extra_reads", "systematic_crashes"),  # by earlier releases
-    *("rejected_by_source", "require_hits", "markup", "soft_wrap"),  # by formatting, or as keyword arguments
+    *("rejected_by_source", "require_hits", "soft_wrap"),  # by formatting, or as keyword arguments
     *("asyncio", "upgrad"),  # a module and a substring
 }
 

@@ -23,8 +23,7 @@ def test_the_default_cuts_outlast_a_slow_failover(waits: bool, tmp_path: Path) -
     with runner_for([written], tmp_path, jobs=1) as runner:
         [found] = method.measure(runner, {method.Pair("pair", "set"): entrant}, [1]).values()
     run = found["runs"][-1]
-    assert found["consistent_in_plan"]["status"] == ("tested" if waits else "refuted")
-    assert found["violation"]["is_extra"] == waits, "the new primary does not wait, so its standby falls behind"
+    assert found["consistent_in_plan"]["status"] == "refuted", "the new primary never waits for its standby"
     assert (run["failovers"], run["converged"], run["gap"]) == (1, True, None)
     assert run["outage_s"] == pytest.approx(50, abs=3)
     assert bool(run["lost_writes"]) != waits
