@@ -138,7 +138,8 @@ def test_a_load_leaves_slow_workers_no_more_than_they_can_finish() -> None:
 def test_only_a_measured_target_has_a_limit_and_it_is_far_above_the_estimate() -> None:
     profile = Profile(costs=COUNTED)
     for name, plan in first_plans(SETS, profile):
-        assert max(3 * cost_s(plan, profile), RUN_MAX) <= overrun_s(plan, profile) < 4 * RUN_MAX, name
+        waits = max(plan.recovery / 90, 1)  # the load may go on while a run waits for a recovery
+        assert max(3 * cost_s(plan, profile), RUN_MAX) <= overrun_s(plan, profile) < 4 * RUN_MAX * waits, name
         assert overrun_s(plan, profile, expected_cpu_s=100) >= 300 and overrun_s(plan, Profile()) == math.inf
 
 
