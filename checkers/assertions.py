@@ -30,8 +30,7 @@ class Assertions(Checker):
     """Assertions in the system's own code: no invariant is false, and no code that is marked unreachable runs.
 
     Args:
-        require_hits: whether a gate is inconclusive if none of its runs hits some `always`, `sometimes` or `reachable`
-            assertion. A single run is inconclusive only if it reaches none of them.
+        require_hits: whether a gate is inconclusive if its runs miss an `always`, `sometimes` or `reachable` assertion.
         must_reach: the message of an assertion that each run must reach, or it is inconclusive.
     """
 

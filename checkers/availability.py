@@ -80,19 +80,16 @@ _FAMILY = Kind(
 class Availability(CountsTrueRefusals):
     """Availability: the service answers a given share of the operations invoked during faults.
 
-    The share is weighted by time and by node, so it is the same whether requests are refused or hang. A run without
-    faults is judged on its whole load, with all nodes on the majority side.
+    A run without faults is judged on its whole load.
 
     Args:
         min: fraction of the operations that must be answered, from 0 to 1.
-        side: the nodes whose clients count: the `majority` or `minority` side of a partition, both (`running`), or
-            `all`, which includes the nodes that a fault has stopped.
-        during: the family of faults during which operations count, such as `partition`, or `load` for the whole load;
-            every family by default.
-        after: grace period after the start of each fault, such as `2s`, to allow for an election.
-        of: the kind of operation that counts, such as `read`; every kind by default.
-        in_flight: whether to count operations in flight when a fault ended. One that had waited unusually long by then
-            is always unanswered.
+        side: the nodes whose clients count: the `majority` or `minority` side of a partition, both (`running`), or also
+            the stopped nodes (`all`).
+        during: the only family of faults that counts, or `load` for the whole load.
+        after: grace period after the start of each fault.
+        of: the only kind of operation that counts, such as `read`.
+        in_flight: whether to count operations in flight when a fault ended.
     """
 
     covered_by_invocations = True

@@ -43,7 +43,7 @@ class Bank(CollectionChecker):
         accounts: names or numbers of all accounts; by default, the accounts that most reads returned.
         total: sum of all balances; by default, the sum that most reads returned.
         negative_balances: whether a balance may be below zero.
-        opening: initial balance of every account, against which refusals for insufficient funds are checked.
+        opening: initial balance of every account, for checking refusals.
     """
 
     name: ClassVar[str] = "bank"

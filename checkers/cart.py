@@ -28,9 +28,7 @@ if TYPE_CHECKING:
 class Cart(Checker):
     """Shopping carts: at the end, a cart contains exactly the items that were added and not removed.
 
-    An item is `lost` if it was acknowledged and never removed, but is missing from a final read. It `came-back` if a
-    final read contains it after an acknowledged removal. It is `doubled` if one read contains it twice, and
-    `unexpected` if it was never added or its add failed.
+    An item may be `lost`, `doubled` or `unexpected`, or it `came-back` after its removal.
     """
 
     judges_final_reads = True

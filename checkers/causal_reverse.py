@@ -21,11 +21,7 @@ KINDS = ("causal-reverse", "thin-air", "aborted-read")
 
 
 class CausalReverse(CollectionChecker):
-    """Causal reverse: if write A was acknowledged before write B began, every read that shows B also shows A.
-
-    Each read is reported at most once. Reading a value that was never written, or whose write failed, is also a
-    violation.
-    """
+    """Causal reverse: if write A was acknowledged before write B began, every read that shows B also shows A."""
 
     name: ClassVar[str] = "causal-reverse"
     kinds: ClassVar[tuple[str, ...]] = KINDS

@@ -105,8 +105,7 @@ class NoOversell(Checker):
 class NoLostOrder(JudgesEveryNode):
     """Shop checkout: every acknowledged order is eventually recorded, exactly once and unchanged.
 
-    An acknowledged order is lost if a final read lacks it. An order is doubled if one read contains it twice. An order
-    in a read is unwanted in three cases: it was refused, it has different units, or it had not yet been placed.
+    An order that was refused, changed or never placed is unwanted.
     """
 
     judges_final_reads = True

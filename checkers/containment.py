@@ -45,7 +45,7 @@ WITNESSES_MAX = 8
 class Containment(CountsTrueRefusals):
     """Containment: if some nodes are down or cut off, the data on the other nodes stays available.
 
-    With n nodes, each node's fair share is 1/n of the keys. In a run without faults, no key may be unavailable.
+    With n nodes, each node's fair share is 1/n of the keys.
 
     Args:
         times: multiple of its fair share of the keys that one node may make unavailable, such as 1.5.

@@ -38,7 +38,7 @@ class CounterFinal(Checker):
 
     Args:
         initial: value before the first addition.
-        exact: whether a read within the bounds must also be a sum that the indeterminate additions can produce.
+        exact: whether a read must be a sum that the indeterminate additions can produce.
     """
 
     judges_final_reads = True

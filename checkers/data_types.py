@@ -41,8 +41,8 @@ class Start:
 
 REFUSED_CAS = Takes(
     one_of("drop", "assert"),
-    "how to treat a failed compare-and-set that gives no reason: `drop` ignores it, and `assert` treats it as "
-    "proof that the register did not hold the expected value, so use it only if every such failure is a mismatch",
+    "`drop` ignores a failed compare-and-set that gives no reason, and `assert` takes it as proof that the "
+    "register held another value, so use it only if every such failure is a mismatch",
 )
 
 PERMITS = Takes(

@@ -39,10 +39,7 @@ class Shown(NamedTuple):
 class Fencing(Checker):
     """Fencing tokens: a lock's tokens strictly increase, and its resource rejects writes with an outdated token.
 
-    `went-back` means that an acquire returned a token no higher than an earlier acquire did. `repeated` means that two
-    concurrent acquires returned the same token. `old-token` means that the resource accepted a write with a lower token
-    than an earlier one, as shown by the write or by a read. `lost-write` means that a read found the resource empty
-    after it had accepted a write, or that a final read returned a write which a later one should have replaced.
+    A token `went-back` or was `repeated`, or the resource accepted an `old-token` or has a `lost-write`.
     """
 
     figures: ClassVar[Mapping[str, str]] = {"writes accepted with an old token": "old_token"}

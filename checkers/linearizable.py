@@ -54,9 +54,7 @@ refusals gets a number of steps in proportion to the length of the history.
 class Linearizable(RegisterChecker):
     """Linearizability: every operation takes effect at one moment between its call and its return.
 
-    The options other than `model` depend on the data type. A refused compare-and-set that reports the current value
-    (`{"current": value}`) counts as a read of that value, regardless of `failed_cas`. If that is the expected value,
-    the refusal is a violation.
+    The options other than `model` depend on the data type. By default, an object begins empty, at 0, or `free`.
 
     Args:
         model: data type, such as `cas-register`, `set` or `queue`; the workload sets it.

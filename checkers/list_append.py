@@ -33,11 +33,10 @@ _LISTS = Kind(
 class ListAppend(Checker):
     """Isolation of list-append transactions: the history satisfies the given isolation level.
 
-    An operation's value is a list of `["append", key, element]` and `["r", key, list or null]`. No element may be
-    appended to a key twice.
+    No element may be appended to a key twice.
 
     Args:
-        level: isolation level, such as `strict-serializable`, `serializable` or `snapshot-isolation`.
+        level: isolation level, such as `serializable`.
         initial: initial contents: a map of keys to lists, or one list for all keys.
     """
 

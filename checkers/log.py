@@ -71,29 +71,26 @@ _OUT_OF_TIME = "the time budget ran out before the final polls were checked"
 class Log(CollectionChecker, JudgesEveryNode):
     """Append-only logs, as in Kafka: no acknowledged message is lost, duplicated, reordered or skipped.
 
-    - `lost`: an acknowledged message was never polled, although a later message of its key was. Or it was polled,
-      but the new consumers that end a run with `retained` logs no longer receive it on some node.
+    - `lost`: an acknowledged message was never polled, or vanished from a `retained` log.
     - `duplicate`: one message has two offsets. `inconsistent-offset`: two messages have the same offset.
-    - `reordered`: a message was acknowledged or visible before another was sent, but has a higher offset.
+    - `reordered`: an earlier message has a higher offset.
     - `nonmonotonic-send`, `nonmonotonic-poll`: the offsets that one process sends or polls go backwards.
     - `poll-skip`: a process skips a known message. The prefix `int-` marks anomalies within one operation.
     - `precommitted-read`: a transaction polled a message that it sent itself.
     - `aborted-read`: a poll returned a message whose send failed or was aborted.
     - `thin-air`: a poll returned a message that had not been sent.
-    - `torn`: one message of a transaction was polled, and another never was, although a later message was.
-    - `G1c`: transactions polled each other's messages, so that none can have committed first.
-    - `reprocessed`: two committed transactions of the consumer group consumed the same message.
-    - `unprocessed`: the group passed a message by, whichever indeterminate transactions have committed.
-    - `misprocessed`: the group consumed a message after it had committed a later one of the same key.
+    - `torn`: only a part of a transaction was polled.
+    - `G1c`: transactions polled each other's messages.
+    - `reprocessed`: the consumer group consumed a message twice.
+    - `unprocessed`: the group skipped a message.
+    - `misprocessed`: the group consumed messages out of order.
     - `commit-ahead`: a listed committed offset is beyond every commit of its key.
 
-    An indeterminate transaction has committed if any poll returned one of its messages. The messages of concurrent
-    transactions may interleave in any order (G0), as Kafka allows.
+    The messages of concurrent transactions may interleave (G0), as Kafka allows.
 
     Args:
         caught_up: whether the last polls read everything, so that a message that was never polled is lost.
-        every_node: whether each consumer of a run reads every log from its start, so that a message is also lost if
-            the consumers of one node never receive it. The clients of Kafka and NATS set it.
+        every_node: whether the consumers of every node must receive every message.
     """
 
     name: ClassVar[str] = "log"

@@ -23,11 +23,7 @@ KINDS = ("long-fork", "thin-air", "aborted-read")
 
 
 class LongFork(CollectionChecker):
-    """Long fork: all reads see two independent writes in the same order. Snapshot isolation requires this.
-
-    A fork is reported once per pair of keys. Reading a value that was never written, or whose write failed, is also a
-    violation.
-    """
+    """Long fork: all reads see two independent writes in the same order."""
 
     name: ClassVar[str] = "long-fork"
     kinds: ClassVar[tuple[str, ...]] = KINDS

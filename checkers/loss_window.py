@@ -36,9 +36,7 @@ class LossWindow(Checker):
     """A loss window: a fault loses at most the writes of the last few seconds.
 
     Args:
-        max: how long before a fault a lost write may have been acknowledged; `{loss-window: 1s}` is short for it. If
-            the fault stops no node, as in a partition, the write may also have been acknowledged this long after it
-            began.
+        max: how long before a fault, or into one that stops no node, a lost write may have been acknowledged.
         of: the checker that finds lost writes. A workload sets it.
     """
 

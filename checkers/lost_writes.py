@@ -40,10 +40,8 @@ _MODEL = one_of("register", "list-append", "rw-register", "bank")
 class LostWrites(JudgesEveryNode):
     """Lost writes: no acknowledged write disappears, or at most a given number.
 
-    It judges registers, lists and accounts, and in a run also every other workload whose lost writes are measured.
-
     Args:
-        max: number of acknowledged writes that may be lost; `{lost-writes: 0}` is short for `{lost-writes: {max: 0}}`.
+        max: number of acknowledged writes that may be lost.
         initial: value of every register, or balance of every account, before the first write.
         model: `register`; `list-append` or `rw-register` for transactions; or `bank`. The workload sets it.
     """

@@ -73,7 +73,7 @@ class NoCrash(Checker):
     """No crash: no node exits by itself, and every node restarts from its own files after a fault.
 
     Args:
-        faults: the fault families that the nodes must tolerate; all by default. A crash after another fault is ignored.
+        faults: the fault families that the nodes must tolerate; all by default.
         expected: regular expressions; an exit is ignored if one of them matches the end of the program's log.
     """
 

@@ -58,8 +58,7 @@ class Recovery(CountsTrueRefusals):
     Args:
         within: time limit for answering after a heal, such as `5s`; by default, a node only has to answer eventually.
         of: the kind of operation that every node must answer, such as `write`; any kind by default.
-        share: the part of its service before the first fault, such as 0.9, that the system must reach again and keep
-            while the load goes on.
+        share: the part of its earlier service, such as 0.9, that the system must reach again and keep.
     """
 
     covered_by_invocations = True

@@ -30,11 +30,10 @@ if TYPE_CHECKING:
 class RwRegister(Checker):
     """Isolation of read-write register transactions: the history satisfies the given isolation level.
 
-    An operation's value is a list of `["w", key, value]` and `["r", key, value or null]`. The values written to a key
-    must be unique and differ from its initial value.
+    The values written to a key must be unique.
 
     Args:
-        level: isolation level, such as `strict-serializable`, `serializable` or `snapshot-isolation`.
+        level: isolation level, such as `serializable`.
         initial: initial contents: a map of keys to values, or one value for all keys.
         writes_follow_reads: whether to assume that a transaction that reads and writes a key overwrites what it read.
         sequential_keys: whether to assume that each individual key is sequentially consistent.

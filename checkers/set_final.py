@@ -26,8 +26,7 @@ KINDS = ("lost", "unexpected", "duplicate")
 class SetFinal(CollectionChecker):
     """A set that is read at the end: it contains every acknowledged element, and no element that was never added.
 
-    An element is `lost` if it was acknowledged before a final read that lacks it. It is `unexpected` if it is read
-    although it was never added or its add failed, and a `duplicate` if a read contains it more than once.
+    An element may be `lost`, `unexpected` or a `duplicate`.
     """
 
     judges_final_reads = True

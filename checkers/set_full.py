@@ -45,13 +45,11 @@ KINDS = ("lost", "duplicate", "unexpected", "stale-read")
 class SetFull(CollectionChecker, JudgesEveryNode):
     """A set with concurrent reads: every acknowledged element becomes visible, and none is lost.
 
-    Duplicates within a read, and elements that were never added, are also violations. Elements are checked
-    independently. Use `causal-reverse` to check their order.
+    Duplicates, and elements that were never added, are also violations.
 
     Args:
         linearizable: whether a read that misses an element known before the read began is also a violation.
-        before_faults: whether only the operations before the first fault are judged, because a fault may lose any
-            element.
+        before_faults: whether only the operations before the first fault are judged.
     """
 
     judges_final_reads = True

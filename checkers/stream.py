@@ -9,8 +9,7 @@ from splitbrain.checkers.log import Log
 class Stream(Log):
     """Stream processing, as in Kafka: transactions are atomic, and a consumer group processes each record once.
 
-    It is the checker `log` with the option `every_node`, and finds the same anomalies in the same histories. It also
-    refuses an operation that completes with other sends than it was invoked with.
+    It is the checker `log` with the option `every_node`.
     """
 
     name: ClassVar[str] = "stream"

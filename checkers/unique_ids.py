@@ -17,10 +17,7 @@ KINDS = ("duplicate",)
 
 
 class UniqueIds(CollectionChecker):
-    """Unique identifiers: no identifier is issued twice.
-
-    An identifier is any JSON value except null. `1` and `"1"` are different identifiers.
-    """
+    """Unique identifiers: no identifier is issued twice."""
 
     name: ClassVar[str] = "unique-ids"
     kinds: ClassVar[tuple[str, ...]] = KINDS

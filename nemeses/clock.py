@@ -57,16 +57,16 @@ class Clock(Targeted):
     """Clock faults: the wall clocks of some nodes jump, or run too fast or too slow.
 
     Args:
-        max: largest offset of a clock, forwards or backwards, such as `60s`; from 1 ms to 10 years.
-        drift: largest error of a clock's rate, from 0.001 to 0.9; 0.1 is 10 % too fast or too slow.
+        max: largest offset of a clock, up to 10 years.
+        drift: largest error of a clock's rate, as a fraction from 0.001 to 0.9.
         kinds: one or more of `bump` (an offset until healed), `strobe` (an offset that toggles many times a second),
             `reset` (a jump that is corrected immediately), `drift` (a wrong rate) and `step` (a jump that is never
             undone); all but `step` by default.
-        offset: exact size of every jump, such as `90d`, in place of a random size up to `max`.
+        offset: exact size of every jump, in place of a random one.
         direction: `forward`, `backward` or `both`; a drifting clock runs fast if it is `forward`.
         together: whether all affected clocks change by the same amount; `targets` is then `all` by default.
         monotonic: whether monotonic clocks and timers drift too, by exactly `drift`; `kinds` is then `drift` by
-            default. Needs the `sim` cluster, and an expectation, because no claim of a target covers it.
+            default. Needs the `sim` cluster, and an expectation.
     """
 
     family = "clock"

@@ -38,12 +38,11 @@ class Corruption(Targeted):
     Args:
         kinds: one or more of `flip` (inverts single bits), `truncate` (removes the end of a file) and `rollback`
             (restores older contents); all by default.
-        targets: the nodes whose files may be damaged during the run, one node per fault: `one`, `minority`,
-            `minority_third`, `majority`, `all`, `primaries`, `one_primary`, `followers`, or a list of node names.
+        targets: the nodes whose files may be damaged, one node per fault.
         files: a glob pattern for the files to damage, relative to the data directory, such as `*.wal`.
         probability: probability that each chunk of a file is damaged, from 0 to 1.
         chunk_bytes: size of a chunk, in bytes.
-        age: age of the contents that a rollback restores, such as `1s`; from 1 ms to an hour.
+        age: age of the contents that a rollback restores, up to an hour.
     """
 
     family = "corruption"

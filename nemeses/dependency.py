@@ -32,21 +32,19 @@ class Dependency(OnDependencies):
     that has such connections. The caller `clients` includes the test commands, and is affected at all callees.
 
     Args:
-        behaviours: the kinds of fault, from which each fault picks one. The default is `delay`, `stall`, `reset`,
-            `vanish` (the callee forgets the open connections without closing them) and `vanish-caller`. The others are
-            `cut` (no packet arrives), `refuse`, `loss`, `rate`, `slice` (data arrives in pieces), `truncate` and
-            `limit` (connections end early), `slow-close`, `abort` (a reset takes the place of each reply), `discard`
-            (replies are lost silently), `dns` (lookups of the callee fail) and `dns-timeout`.
-        delay: latency added in each direction, such as `500ms`; by default, each fault picks one from 50 ms to 5 s.
-            Also the pause before each piece of `slice` (1 ms by default), and before the end of a connection under
-            `slow-close` (1 s), `truncate` or `abort` (none). Under `discard`, the silence that ends a connection.
+        behaviours: by default, each fault picks one of `delay`, `stall`, `reset`, `vanish` and `vanish-caller`. The
+            others are `cut`, `refuse`, `loss`, `rate`, `slice`, `truncate`, `limit`, `slow-close`, `abort`, `discard`,
+            `dns` and `dns-timeout`.
+        delay: latency added in each direction; 50 ms to 5 s by default. Also the pause before each piece of `slice` (1
+            ms by default), and before the end of a connection under `slow-close` (1 s), `truncate` or `abort` (none).
+            Under `discard`, the silence that ends a connection.
         jitter: maximum variation of the latency, such as `10ms`; none by default.
         loss: probability that `loss` loses a packet; `20%` by default.
         rate: bandwidth of each connection under `rate`; `1mbit` by default.
         size: the bytes in each piece of `slice`, or those that `truncate` and `limit` let through, such as `4KB`; 1 by
             default.
-        direction: `requests`, `replies` or `both`. The default is `both` for `delay`, `loss` and `rate`, and `replies`
-            for `slice`, `truncate`, `limit`, `slow-close`, `abort` and `discard`. The others have no direction.
+        direction: `requests`, `replies` or `both`. The default is `both` for `delay`, `loss` and `rate`, and otherwise
+            `replies`.
     """
 
     family = "dependency"

@@ -36,7 +36,7 @@ class Disk(Targeted):
         kinds: one or more of `full`, `read-only`, `hang`, `slow` and `error`; all by default. For real programs in the
             simulator also `filling`, with which the disk becomes full in the middle of a write, and `failed-call`,
             with which one write or sync fails with `EIO`, and the node loses power when the fault ends.
-        delay: latency added to each sync on a slow disk, such as `200ms`; from 1 ms to 60 s.
+        delay: latency added to each sync on a slow disk, up to 60 s.
         error: errno name of the error with which a sync fails, such as `EIO` or `ENOSPC`.
     """
 

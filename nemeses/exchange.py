@@ -81,10 +81,9 @@ class Exchange(_OnExchanges):
     Only for real programs in the simulator.
 
     Args:
-        behaviours: one or more of `lose-request`, `lose-reply`, `delay-request` and `delay-reply`, from which each
-            fault picks one; all by default.
+        behaviours: the kinds of fault, from which each fault picks one.
         endings: what follows a loss: `reset` resets the connection at once, and `silence` only when the fault is
-            healed. By default, each fault picks one.
+            healed.
         delay: the time by which a message is delayed, such as `2s`. By default, and at the latest, the message arrives
             when the fault is healed.
     """
@@ -155,7 +154,7 @@ class ExchangeKill(_OnExchanges):
     Only for real programs in the simulator.
 
     Args:
-        sides: the node to kill, `caller` or `callee`; by default, each fault picks one.
+        sides: the node to kill. Each fault picks one.
     """
 
     family = "exchange-kill"

@@ -33,11 +33,9 @@ class Kill(Stopping):
     """Crashes: the service on some nodes is killed, and restarted when the fault is healed.
 
     Args:
-        processes: `all`, or `one` to kill a single child process, as the kernel does when memory runs out. An aimed
-            fault kills the child that ran last. Unless its parent replaces it within 5 s, the rest of the node is
-            killed too. Only for real programs in the simulator.
-        address: `same`, or `new` to restart a node under its name with another address, as a container that is created
-            anew. The other nodes must find it by its name. Only for real programs in the simulator.
+        processes: `all`, or `one` to kill a single child process. Only for real programs in the simulator.
+        address: `same`, or `new` to restart a node under its name with another address. Only for real programs in the
+            simulator.
     """
 
     family = "kill"

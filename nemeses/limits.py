@@ -36,8 +36,8 @@ class Limit(Targeted):
 
     Args:
         kinds: `memory`, `cpu` or both; both by default, but `cpu` if a node has a `capacity`.
-        memory: memory limits to choose from, one or more sizes such as `64MB`; at least 1 MiB.
-        cpus: CPU limits to choose from, one or more numbers of CPUs from 0.01 to 1024; 0.1 is a tenth of a CPU.
+        memory: memory limits to choose from, each at least 1 MiB.
+        cpus: numbers of CPUs to choose from, each from 0.01 to 1024.
     """
 
     family = "limits"

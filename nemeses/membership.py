@@ -48,13 +48,10 @@ class Members(Targeted):
     """Membership changes: one node at a time leaves the target's cluster, and rejoins when the fault is healed.
 
     Args:
-        targets: the candidates for removal: `one`, `minority`, `minority_third`, `majority`,
-            `all`, `primaries`, `one_primary`, `followers`, a list of node names, or a list of several of these, from
-            which each fault picks one.
-        patience: time to wait for an unconfirmed change, and to keep retrying a rejoin, such as `20s`; from 0.1 s to
-            100 s.
-        down_to: the number of members that remain, if several nodes are to leave one after another, the `targets`
-            first. They rejoin in the same order. By default, one node leaves, and at least three remain.
+        targets: the candidates for removal, as for `kill`.
+        patience: time to wait for an unconfirmed change, and to keep retrying a rejoin, up to 100 s.
+        down_to: the number of members that remain after several have left. By default, one node leaves, and at least
+            three remain.
     """
 
     family = "membership"

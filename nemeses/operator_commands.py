@@ -36,7 +36,7 @@ class Operator(Targeted):
         interval: half the mean time between two commands, such as `10s`.
         commands: the names of the target's commands to choose from; all by default.
         targets: the nodes of which one runs the command, as for `kill`; by default those that the command names.
-        patience: the time after which a command is abandoned, up to 100 s. A crash of its node ends the wait too.
+        patience: the time after which a command is abandoned, up to 100 s.
     """
 
     family = "operator"

@@ -33,12 +33,12 @@ class Packet(Targeted):
     Args:
         behaviours: one or more of `delay`, `loss`, `duplicate`, `reorder` and `rate`, from which each fault picks one;
             all by default.
-        delay: latency added to each message, such as `50ms`; from 1 ms to 60 s.
-        jitter: maximum variation of the delay in either direction, such as `10ms`; up to 60 s.
+        delay: latency added to each message, up to 60 s.
+        jitter: maximum variation of the delay in either direction.
         loss: probability that a message is lost, such as 0.2 or `20%`.
-        duplicate: probability that a message arrives twice, such as 0.2 or `20%`.
-        reorder: probability that a message arrives out of order, such as 0.2 or `20%`.
-        rate: bandwidth of each link, such as `1mbit`.
+        duplicate: probability that a message arrives twice.
+        reorder: probability that a message arrives out of order.
+        rate: bandwidth of each link.
         clients: whether the replies to the clients are affected too. The behaviours are then `delay`, `loss` and
             `rate`.
     """

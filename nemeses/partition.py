@@ -54,22 +54,17 @@ class Partition(Nemesis):
     If both `grudges` and `targets` are given, each fault picks one entry from the two lists combined.
 
     Args:
-        interval: mean duration of a partition, and of the pause before the next one, such as `10s`.
+        interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
         grudges: the partition shapes to choose from, one or more of `one`, `halves`, `majority`, `ring`, `bridge`,
             `one_way`, `primaries` and `random`, or maps such as `{n1: [n2, n3]}` from a node to the nodes whose
             messages it drops. The default is all except `random`, unless `targets` is given.
-        targets: nodes to isolate from all others: `one`, `minority`, `minority_third`, `majority`, `all` (each node
-            separately), `primaries`, `one_primary`, `followers`, a list of node names, or a list of several of these.
-        manner: `drop` to lose packets silently, as when a cable is pulled, `reject` to respond with a reset, as a
-            firewall does, or a list of both.
-        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; `command` to
-            interrupt the next operator command, by default by isolating its node; `failover` to
-            isolate one leader after another, while reconnecting the previous one; or `handover` to do so in series of
-            three, in which the second leader is isolated as soon as it is elected.
-        clients: whether the `targets` (by default, `one`) are also cut off from the clients. Otherwise, an isolated
-            node still gets their requests.
+        targets: nodes to isolate from all others, as for `kill`; `all` isolates each node separately.
+        manner: `drop` to lose packets silently, `reject` to respond with a reset, or a list of both.
+        when: `scheduled`, `election` or `command`, as for `kill`; `failover` to isolate one leader after another; or
+            `handover` to isolate some as soon as they are elected.
+        clients: whether the `targets` (by default, `one`) are also cut off from the clients.
         others: where the nodes outside `roles` are: `together` with those that are not cut off, on `either-side`, or a
-            list of both. On either side, every other node of each role is cut off with the `targets`.
+            list of both.
     """
 
     family = "partition"

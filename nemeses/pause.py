@@ -24,12 +24,8 @@ class Pause(Stopping):
     """Pauses: the service on some nodes is suspended and later resumed, as in a long garbage collection.
 
     Args:
-        aim: the event that triggers a fault: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
-            `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any` of those,
-            `sync-across-pages`, `sync-across-files`, or a list from which each fault picks one. If the event does not
-            occur within one interval or 5 s, the fault is injected anyway. `recovery-call` pauses only one thread,
-            before it creates, renames or removes a file as its node never did before its first crash; without such a
-            call, the fault is skipped. Only for real programs in the simulator.
+        aim: as for `kill`; or `recovery-call` to pause one thread before a file operation that only a recovery makes.
+            Only for real programs in the simulator.
     """
 
     family = "pause"

@@ -21,12 +21,9 @@ class Power(Stopping):
     """Power losses: some nodes stop at once and lose data that were not synced to disk.
 
     Args:
-        loses: how much unsynced data is lost: `all`, or `some` for a random subset of the pages, file sizes and names,
-            as on a real disk. Applies only to real programs in the simulator; on real nodes, the loss depends on the
-            file system.
-        sync_setup: whether to sync all files before the load starts, as if the system had been set up long ago.
-            Otherwise the first power losses can also remove what the nodes wrote at their first start. Applies only to
-            real programs in the simulator.
+        loses: how much unsynced data is lost: `all`, or `some` for a random part. Only for real programs in the
+            simulator.
+        sync_setup: whether to sync all files before the load starts.
     """
 
     family = "power"

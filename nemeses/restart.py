@@ -25,8 +25,7 @@ class Restart(Stopping):
     """Planned restarts: nodes get their stop signal, are killed after the grace period, and start again.
 
     Args:
-        when: `scheduled`; `election` or `command` to wait for a leader election or an operator command; or `rolling` to
-            restart every node in turn, each as soon as the previous one is ready, which excludes `targets`.
+        when: `scheduled`, `election` or `command`, as for `kill`; or `rolling` to restart every node in turn.
         signal: the stop signal, such as `SIGINT`; by default the node's own, or else `SIGTERM`.
         grace: the time between the signal and the kill, up to 100 s; by default the node's own, or else 10 s.
         patience: the longest time that a rolling restart waits for a node to be ready, up to 60 s.

@@ -82,9 +82,8 @@ class Stopping(Targeted):
             stop all running nodes each time and continue with a different bare majority, which excludes `targets`.
         aim: the event that triggers a fault: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
             `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any` of those,
-            `sync-across-pages`, `sync-across-files`, or a list from which each fault picks one. If the event does not
-            occur within one interval or 5 s, the fault is injected anyway.
-            Only for real programs in the simulator.
+            `sync-across-pages`, `sync-across-files`, or a list from which each fault picks one. If no such event occurs
+            soon, the fault is injected anyway. Only for real programs in the simulator.
     """
 
     needs: frozenset[str]

@@ -18,7 +18,7 @@ class Surge(Nemesis):
     It needs `arrivals: fixed`, which is then the default.
 
     Args:
-        interval: mean duration of a surge, and of the pause before the next one, such as `10s`.
+        interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
         factor: the number by which the workload's rate is multiplied, from 1.1 to 100.
     """
 

@@ -66,7 +66,7 @@ class _OnRequests(OnDependencies):
     """A nemesis whose faults hit single requests. In a script, `request` or `containing` makes an entry a single hit.
 
     Args:
-        interval: the usual time between two hits, such as `500ms`.
+        interval: the usual time between two hits.
         request: the name of the only kind of request to hit, as a run reports it; by default, all kinds.
         containing: a text that a request, or its prepared statement, must contain.
         tried: the `request_kinds` of earlier runs. The pairs that they tried least are hit first.
@@ -177,15 +177,13 @@ class Sweep(_OnRequests):
     Only for real programs in the simulator.
 
     Args:
-        behaviours: one or more of `lose-request`, `lose-reply`, `hold-request` (if its caller gives up, the request
-            arrives when the load ends) and `hold-reply`, which are the default; and `isolate-caller` and
-            `isolate-callee`, which cut that node off from the others as the reply is sent.
-        max_delay: the longest time for which a message is held; by default, the target's `max_delay`, or 2 minutes.
-        eager: whether each kind of request that changes data or is rare is also held at its first occurrence, and soon
-            loses a reply.
+        behaviours: one or more of `lose-request`, `lose-reply`, `hold-request` and `hold-reply`, which are the default;
+            and `isolate-caller` and `isolate-callee`, which cut that node off from the others as the reply is sent.
+        max_delay: the longest delay; by default, the target's `max_delay`, or 2 minutes.
+        eager: whether writes and rare requests are also hit at their first occurrence.
         rare: whether to hit each common kind of request only once, and the rare ones whenever they occur.
-        then: the `caller`, `callee` and `request` of a kind, and optionally another `tried`. The run is unchanged up to
-            the first such request, hits it, and goes on as with `rare`.
+        then: the `caller`, `callee` and `request` of a kind, and optionally another `tried`. The run hits the first
+            such request, and goes on as with `rare`.
     """
 
     family = "sweep"
@@ -273,7 +271,7 @@ class SweepPause(_OnNodes):
 
     Args:
         behaviours: one or more of `stall-thread`, `pause-caller` and `pause-callee`; `stall-thread` by default.
-        max_delay: the longest stall or pause; by default, the target's `max_delay`, or 2 minutes.
+        max_delay: the longest delay; by default, the target's `max_delay`, or 2 minutes.
     """
 
     family = "sweep-pause"

@@ -44,7 +44,7 @@ class Checkout(BaseWorkload):
     `order` takes `{"id", "units"}` and buys units of one item. `read` returns an item's `{"left", "orders"}`.
 
     Args:
-        items: number of items, at least 5; there are 40 units of each. The last is kept for the probes.
+        items: number of items, at least 5; there are 40 units of each.
         mix: relative frequency of `order` and `read`; `{order: 9, read: 1}` by default.
     """
 

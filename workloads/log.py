@@ -33,8 +33,8 @@ class Log(PolledLogs):
     Args:
         keys: number of logs, up to 500.
         mix: relative frequency of `send` and `poll`; `{send: 1, poll: 1}` by default.
-        retained: whether the system keeps every message, and a new consumer begins at the start of each log. New
-            consumers must then receive every message again in the end, on each node. Bundled clients always set it.
+        retained: whether the system keeps every message, and a new consumer begins at the start of each log. Bundled
+            clients always set it.
     """
 
     name: ClassVar[str] = "log"

@@ -45,10 +45,8 @@ class Register(BaseWorkload):
     Args:
         keys: number of registers.
         mix: relative frequency of `read`, `write`, `cas` and `delete`; `{read: 5, write: 4, cas: 1}` by default.
-        writes_per_key: if set, the load uses eight keys at a time, and replaces the oldest after this many writes. The
-            others keep old values and deletions, whose loss no write hides. The last eight stay in use.
-        cas_from_latest: whether a `cas` expects the latest value that any client saw, instead of its own client's. It
-            then succeeds unless it races with another write, even with many clients.
+        writes_per_key: if set, the load uses eight keys at a time, and replaces the oldest after this many writes.
+        cas_from_latest: whether a `cas` expects the latest value that any client saw, instead of its own client's.
     """
 
     name: ClassVar[str] = "register"

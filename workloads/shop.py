@@ -40,8 +40,7 @@ class Shop(Workload):
 
     Args:
         products: number of products in the catalog.
-        items: number of items that can be ordered, at least 5; there are 40 units of each. The last is kept for
-            the probes.
+        items: number of items that can be ordered, at least 5; there are 40 units of each.
         rate: operations per second, over all clients; from 0.001 to 1,000,000.
         mix: relative frequency of `browse` and `checkout`, each at least 1; `{browse: 3, checkout: 2}` by default.
         concurrency: number of clients, which the plan sets.

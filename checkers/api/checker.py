@@ -41,9 +41,9 @@ _EXTENT = Kind(
 class Api(Checker):
     """The resources of an HTTP API keep their acknowledged creates, updates and deletes.
 
-    The anomalies are `lost-item`, `wrong-list`, `revived-item`, `lost-update` and `partial-write`. They count only if
-    they remain after the system has settled. `server-error` is the status 500 without a fault. `stale-read` is a read
-    that was wrong for a while. Each resource has at most one anomaly of each kind.
+    The anomalies `lost-item`, `wrong-list`, `revived-item`, `lost-update` and `partial-write` count only if they remain
+    after the system has settled. `stale-read` is a read that was wrong for a while, and `server-error` the status 500
+    without a fault.
 
     Args:
         check: the anomalies to look for; all except `stale-read` by default.

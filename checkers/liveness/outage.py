@@ -25,10 +25,10 @@ if TYPE_CHECKING:
 class OutageBound(CountsTrueRefusals):
     """An outage of writes: no shard or group of keys goes longer than a given time without a write that is kept.
 
-    A write that is lost afterwards does not end an outage. Time in which no write is requested does not begin one.
+    A write that is lost afterwards does not end an outage.
 
     Args:
-        max: the longest outage that is allowed; `{outage: 30s}` is short for `{outage: {max: 30s}}`.
+        max: the longest outage that is allowed.
     """
 
     covered_by_invocations = True

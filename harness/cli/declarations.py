@@ -462,8 +462,8 @@ def new() -> None:
     type=click.Choice(["http", "tcp", "job-queue"]),
     default="http",
     show_default=True,
-    help="Kind of system: `http` for a key-value store over HTTP, `tcp` for a server with its own protocol or client "
-    "library, or `job-queue` for a broker with workers. The last two get a client class in Python, and no fault test.",
+    help="Kind of system: `http` for a key-value store over HTTP, `tcp` for a server with its own protocol or "
+    "client library, or `job-queue` for a broker with workers.",
 )
 @click.option(
     "--language",

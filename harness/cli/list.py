@@ -85,11 +85,11 @@ def command(kind: str | None, name: str | None, as_json: bool, folder: Path | No
 
 
 def _write(folder: Path, kind: str | None, as_json: bool) -> None:
-    from splitbrain.harness.cli import reference
+    from splitbrain.harness.cli import reference_pages
 
     if kind or as_json:
         raise UsageError("--markdown covers every kind of plugin, and cannot be combined with a KIND or --json")
-    for page in reference.write_pages(folder):
+    for page in reference_pages.write_pages(folder):
         echo(str(page))
 
 

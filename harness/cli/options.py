@@ -207,9 +207,8 @@ def plan_options(workload: str) -> Decorator:
             multiple=True,
             metavar="EXPECTATION",
             shell_complete=names("checkers"),
-            help="Property to check instead of the target's own claims: linearizable, '{availability: {min: 0.99}}', "
-            "... MODULE:CLASS names a checker of your own. "
-            "Repeatable; a second expectation with the same name is reported as availability-2. Also spelled --claim.",
+            help="Property to check instead of the target's own claims, such as linearizable, '{availability: {min: "
+            "0.99}}' or MODULE:CLASS. Repeatable. Also spelled --claim.",
         ),
     )
 

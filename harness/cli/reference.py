@@ -4,18 +4,16 @@ import inspect
 import re
 import textwrap
 from annotationlib import Format
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import docstring_parser
 import yaml
 
-from splitbrain.harness.basics import files, plugins
-from splitbrain.harness.basics.errors import HarnessError, RecordingError, SplitbrainError
+from splitbrain.harness.basics import plugins
+from splitbrain.harness.basics.errors import HarnessError, SplitbrainError
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.options import ANY, REQUIRED, Option, options_of
 from splitbrain.harness.basics.plugins import printed_checker_name, printed_expectation
@@ -173,7 +171,7 @@ def plugin_summary(kind: str, name: str) -> str:
     if kind == "nemeses" and name in (*PACKAGES, ALL):
         return _package(name).summary
     try:
-        return documentation_of(_loaded(kind, name)).summary
+        return documentation_of(loaded(kind, name)).summary
     except HarnessError as problem:
         return " ".join(str(problem).split())
 
@@ -181,7 +179,7 @@ def plugin_summary(kind: str, name: str) -> str:
 def is_teaching_store(name: str) -> bool:
     """Returns whether a target is one of the stores that were written for splitbrain, and not a real system."""
     try:
-        return _loaded("targets", name).__module__.startswith("splitbrain.targets.stores.")
+        return loaded("targets", name).__module__.startswith("splitbrain.targets.stores.")
     except HarnessError:
         return False
 
@@ -193,7 +191,7 @@ def describe_plugin(kind: str, name: str) -> Entry:
     """
     if kind == "nemeses" and name in (*PACKAGES, ALL):
         return _package(name)
-    factory = _loaded(kind, name)
+    factory = loaded(kind, name)
     text = documentation_of(factory)
     found = models.options_of(name) if kind == "checkers" else options_of(factory)
     options = {option.name: _setting(kind, option, text) for option in found if option.name not in _GIVEN.get(kind, ())}
@@ -218,7 +216,7 @@ def _only_for(what: str, kind: str, factory: _Factory) -> dict[str, Setting]:
     }
 
 
-def _loaded(kind: str, name: str) -> _Factory:
+def loaded(kind: str, name: str) -> _Factory:
     """Loads a plugin, converting any exception from its import to `HarnessError`."""
     try:
         factory: _Factory = plugins.load(kind, name)
@@ -256,7 +254,7 @@ def _package(name: str) -> Entry:
 
 
 def _of_target(factory: _Factory) -> PluginFacts:
-    if (made := _made(factory)) is None:
+    if (made := with_defaults(factory)) is None:
         return {}
     target = plugins.adapted(made, Target)
     claims: list[DeclaredClaim] = [
@@ -284,11 +282,11 @@ def _of_workload(factory: _Factory) -> PluginFacts:
 
 
 def _of_protocol(factory: _Factory) -> PluginFacts:
-    return {"workloads": list(getattr(_made(factory), "workloads", ()))}
+    return {"workloads": list(getattr(with_defaults(factory), "workloads", ()))}
 
 
 def _of_nemesis(factory: _Factory) -> PluginFacts:
-    return {"needs": sorted(getattr(_made(factory), "needs", ()))}
+    return {"needs": sorted(getattr(with_defaults(factory), "needs", ()))}
 
 
 def _of_checker(factory: _Factory) -> PluginFacts:
@@ -314,136 +312,12 @@ _FACTS: Mapping[str, Callable[[_Factory], PluginFacts]] = {
 }
 
 
-def _made(factory: _Factory) -> object:
+def with_defaults(factory: _Factory) -> object:
     """Creates a plugin with default options. Returns None if the factory raises an exception."""
     try:
         return factory()
     except Exception, SystemExit:
         return None
-
-
-# Generates the Markdown reference, one page per plugin kind, for `splitbrain list --markdown FOLDER`.
-
-_KINDS = {
-    "targets": "A target is a system under test. Select one with `splitbrain run TARGET`, or `target:` in a "
-    "[plan](../plan.md). Each claim is followed by its workloads, unless it has the name of its workload. "
-    "A target runs on `sim`, `process`, `docker` and `ssh`, unless it lists its clusters. "
-    "`splitbrain list bugs TARGET` describes its planted bugs.",
-    "workloads": "A workload generates client operations. Select one with `--workload NAME`, or `workload:` in a "
-    "[plan](../plan.md).",
-    "nemeses": "A nemesis injects one family of faults. Select nemeses with `--nemesis NAME,NAME`, or `nemeses:` in a "
-    "[plan](../plan.md).",
-    "checkers": "A checker verifies a property of a history. Select one with `--expect NAME`, or `expect:` in a "
-    "[plan](../plan.md) or a [claims file](../gate.md). [Checkers](../checkers.md) explains how to use them.",
-    "protocols": "A protocol supplies the clients for any server that speaks it. Name one under `client` in a "
-    "target file or in the settings of a compose file ([Test a database](../databases.md)).",
-    "clusters": "A cluster runs the nodes. Select one with `--cluster NAME`, or `cluster:` in a [plan](../plan.md). "
-    "[Installation](../install.md) lists the requirements of each cluster.",
-}
-
-_OPTIONS = "Write options next to the name: `{name: NAME, OPTION: VALUE}`."
-_OPTIONS_OF_PROTOCOLS = "Write options under the name: `client: {NAME: {OPTION: VALUE}}`."
-_UNSET = "An option without a default is not set unless you set it."
-
-_USUAL_CLUSTERS = ("Clusters", ["docker", "process", "sim", "ssh"])
-"""The list that the introduction of the targets states once for all of them."""
-
-_CODE = re.compile(r"(`+[^`]*`+)")
-_MARKUP = re.compile(r"([\\*_\[\]<>])")
-
-
-def write_pages(folder: Path) -> list[Path]:
-    """Writes all pages to `folder`. Creates the directory if necessary. Raises `RecordingError`."""
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-    except OSError as problem:
-        raise RecordingError(f"cannot create {folder}: {problem.strerror}") from problem
-    return [files.write(folder / f"{kind}.md", page(kind)) for kind in KINDS]
-
-
-def page(kind: str) -> str:
-    """Returns the page for a plugin kind: an index, the shared options, and a section for each plugin."""
-    described = {printed_checker_name(name): _described(kind, name) for name in plugin_names(kind)}
-    index = ", ".join(f"[{name}](#{name})" for name in described)
-    options = _OPTIONS_OF_PROTOCOLS if kind == "protocols" else _OPTIONS
-    parts = [f"# {kind.capitalize()}", _KINDS[kind], f"{options} {_UNSET}", f"This page has {index}."]
-    if common := _common(one for one in described.values() if isinstance(one, Entry)):
-        rows = [(_code(name), meaning) for name, meaning in common.items()]
-        parts += ["## Common options", _table(("option", "meaning"), rows)]
-    for name, entry in described.items():
-        parts += [f"## {name}", *_section(entry, common)]
-    return "\n\n".join(parts) + "\n"
-
-
-def _described(kind: str, name: str) -> Entry | HarnessError:
-    try:
-        return describe_plugin(kind, name)
-    except HarnessError as problem:
-        return problem
-
-
-def _common(described: Iterable[Entry]) -> dict[str, str]:
-    """Returns the most frequent meaning of each option that several plugins share."""
-    uses = Counter((option.name, option_meaning(option)) for entry in described for option in entry.options)
-    return dict(sorted(dict(pair for pair, count in reversed(uses.most_common()) if count > 1).items()))
-
-
-def _section(entry: Entry | HarnessError, common: Mapping[str, str]) -> Iterator[str]:
-    if isinstance(entry, HarnessError):
-        yield _prose(as_sentence(str(entry)))
-        return
-    yield from filter(None, (_prose(as_sentence(entry.summary)), _prose(entry.text)))
-    shared = [one for one in entry.options if common.get(one.name) == option_meaning(one)]
-    if shared:
-        yield f"[Common options](#common-options): {', '.join(map(_with_default, shared))}."
-    if own := [one for one in entry.options if one not in shared]:
-        yield _table(("option", "default", "meaning"), map(_option_cells, own))
-    yield from _facts(entry)
-
-
-def _with_default(option: Setting) -> str:
-    default = default_in_words(option)
-    return _code(f"{option.name}: {default}" if default else option.name)
-
-
-def _facts(entry: Entry) -> Iterator[str]:
-    """Yields the lists and tables that only this kind of plugin has."""
-    facts = entry.facts
-    for title, words in [*name_lists(entry), ("Planted bugs", [bug["name"] for bug in facts.get("bugs", ())])]:
-        if words and (title, words) != _USUAL_CLUSTERS:
-            yield f"{title}: {', '.join(map(_code, words))}."
-    for faults, expected in claims_by_faults(facts.get("claims", ())):
-        claims = (_code(expect) + ("" if on == expect else f" ({on})") for expect, on in expected)
-        yield f"Claims{faults and f' under {faults}'}: {', '.join(claims)}."
-    if models := data_types_of(facts.get("models", {})):
-        yield _table(
-            ("model", "option", "default", "meaning"),
-            [(names, *_option_cells(each)) for names, options in models for each in options],
-        )
-
-
-def _option_cells(option: Setting) -> tuple[str, str, str]:
-    return _code(option.name), _code(default_in_words(option)), option_meaning(option)
-
-
-def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    lines = [head, ["---"] * len(head), *([_cell(cell) for cell in row] for row in rows)]
-    return "\n".join(f"| {' | '.join(line)} |".replace("|  |", "| |") for line in lines)
-
-
-def _cell(text: str) -> str:
-    return _prose(" ".join(text.split())).replace("|", "\\|")
-
-
-def _prose(text: str) -> str:
-    """Escapes the Markdown characters in docstring text, except inside backticks."""
-    return "".join(
-        part if part.startswith("`") else _MARKUP.sub(r"\\\1", part) for part in _CODE.split(text.replace("``", "`"))
-    )
-
-
-def _code(text: str) -> str:
-    return f"`{text}`" if text else ""
 
 
 # Formatting of values for the plugin reference, shared by the terminal output and the Markdown pages.

@@ -276,24 +276,15 @@ def _as_unrelated(default: Judged) -> Judged:
 
 _INTRODUCTION = """# Real bugs
 
-Each entry can be reproduced in a released version of a real system. `splitbrain bugs reproduce NAME` downloads that \
-version, or uses the installed one, and runs it in the [simulator](simulator.md) under ordinary load and faults until \
-the bug occurs. It then runs the fixed version, or the setting that avoids the bug, on the same schedules. \
-A bug's name links to its file, which explains the bug and has its plan.
-
-<!-- not run: downloads packages -->
-```sh
-splitbrain bugs                          # list all bugs
-splitbrain bugs reproduce {example}
-```
-
-Several bugs need more than one seed, and the large servers need minutes.
+`splitbrain bugs reproduce NAME` downloads a released version of a real system, and runs it in the \
+[simulator](simulator.md) until the bug occurs. It then runs the fixed version, or the setting that avoids the bug. \
+Large servers need minutes. A bug's name links to its file, which has its explanation and its plan.
 """
 
 _OTHER_FINDINGS = """## Other findings
 
-splitbrain has also found these failures, which `bugs reproduce` does not include. We have not reported them upstream, \
-and tested no power loss on real hardware. [The summary](../bugs/findings/summary.md) has their conditions and reports.
+[The summary](../bugs/findings/summary.md) has {count} further failures that splitbrain has found in released \
+software. We have not reported them upstream, and tested no power loss on real hardware.
 """
 
 _CUSTOM_BUGS = """## Describe another bug
@@ -316,27 +307,26 @@ seeds: 1                                 # about how many it takes; ten times as
 seconds: 10                              # about how long that takes
 ```
 
-[Packages](install.md) are written as in a plan, with `sha256` for single-file packages. Without a package, the installed version is used.
-"""  # noqa: E501
+Without a [package](reference/fields.md#package), the installed version is used.
+"""
 
 
 def bugs_page(bugs: Sequence[PublishedBug]) -> str:
     """Returns the page as Markdown."""
-    example = next((bug.name for bug in bugs if bug.found_by != OWN), "NAME")
-    parts = [_INTRODUCTION.format(example=example)]
+    parts = [_INTRODUCTION]
     for kind, group in by_kind(bugs).items():
         parts += [f"## {kind.value} ({len(group)})\n", _table(group)]
     headlines = re.findall(r"^\*\*(.+?)\*\*", FINDINGS.read_text(encoding="utf-8"), re.MULTILINE)
-    return "\n".join([*parts, _OTHER_FINDINGS, *(f"- {headline}" for headline in headlines), "", _CUSTOM_BUGS])
+    return "\n".join([*parts, _OTHER_FINDINGS.format(count=len(headlines)), _CUSTOM_BUGS])
 
 
 def _table(bugs: Sequence[PublishedBug]) -> str:
-    lines = ["| bug | system | symptom | does not occur | found by |", "| --- " * 5 + "|"]
+    lines = ["| bug | version | symptom | does not occur | found by |", "| --- " * 5 + "|"]
     for bug in bugs:
         finder = f"[{bug.found_by}]({bug.links[0]})" if bug.links else bug.found_by
         name = f"[{bug.name}](../bugs/{bug.name}.yaml)"
         credit = finder if bug.status is None else f"{finder}, {bug.status}"
-        cells = (name, f"{bug.system} {bug.broken.version}", bug.title, _control(bug), credit)
+        cells = (name, bug.broken.version, bug.title, _control(bug), credit)
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 

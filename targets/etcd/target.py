@@ -51,13 +51,12 @@ def etcd(
     Args:
         serializable: whether to use serializable reads, which a node serves locally and which may be stale.
         lease: the time after which an unreleased lock expires, such as `10s`, from 1 s to 1 h. By default, locks never
-            expire and fenced locks use the shortest lease. etcd extends a lease to at least 1.5 election timeouts.
+            expire and fenced locks use the shortest lease.
         fencing: whether the resources of fenced locks reject writes with an outdated fencing token.
         election_ms: etcd's election timeout, in milliseconds; at least five times `heartbeat_ms`.
         heartbeat_ms: etcd's heartbeat interval, in milliseconds.
-        snapshot_count: number of log entries after which etcd writes a snapshot.
-        catch_up_entries: number of log entries retained after a snapshot for lagging nodes. A node that lags further is
-            sent the snapshot. By default 5,000, as in etcd.
+        snapshot_count: number of log entries between snapshots.
+        catch_up_entries: number of log entries kept after a snapshot; 5,000 by default.
         learners: whether a member that rejoins is added as a learner and then promoted.
         version: a release to download from the Go module proxy (before 3.5: conda-forge); by default the installed one.
     """

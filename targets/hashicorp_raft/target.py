@@ -28,7 +28,7 @@ def hashicorp_raft(*, snapshot_count: int = 1000, version: str | None = None) ->
     """hashicorp/raft: a Go library for Raft, wrapped in a key-value server that is built with Go on first use.
 
     Args:
-        snapshot_count: number of log entries after which a node writes a snapshot.
+        snapshot_count: number of log entries between snapshots.
         version: the release of the library to build with, 1.4.0 or later; by default 1.7.3.
     """
     entries = integer("hashicorp-raft", "snapshot_count", snapshot_count, min=2, max=10_000_000)

@@ -54,21 +54,19 @@ _BROKER_TIME = {"message.timestamp.type": "LogAppendTime"}
 class Kafka(WireProtocol):
     """Apache Kafka 3 and later, and compatible brokers.
 
-    The clients use the topic `splitbrain`. It has one partition for `log`, and one for each key of `stream`, whose
-    consumer group and transactional IDs also begin with `splitbrain`.
+    The clients use the topic `splitbrain`. Their group and transactional IDs begin with that name.
 
     Args:
         user: the user, if the listener demands SASL with SCRAM or PLAIN. By default, that of a compose service's
             `KAFKA_CLIENT_USERS`, `RP_BOOTSTRAP_USER` or `KAFKA_LISTENER_NAME_*_SASL_JAAS_CONFIG`.
-        password: the user's password. By default, that of the same service.
+        password: the user's password.
         tls: `true`, `false`, or a mapping with `ca`, `certificate` and `key`, each as `{from: FILE}`; by default TLS
             is used if the server demands it.
         acks: the replicas that must have a record before it is acknowledged: `all` in-sync replicas, or `1` for the
-            leader alone. Only `all` is claimed to survive faults, and `stream` always uses it.
+            leader alone. `stream` always uses `all`.
         replicas: number of replicas of a partition. By default, the number of brokers, up to 3.
         min_in_sync: number of in-sync replicas that a write requires (`min.insync.replicas`), at most all replicas.
-        sync: when brokers sync records to disk: `always`, or `default` to leave it to the brokers. Only `always` is
-            claimed to survive a power failure.
+        sync: when brokers sync records to disk: `always`, or `default` to leave it to the brokers.
         accepted: the facts that the servers have reported. splitbrain finds them out, and stores them in the plan.
     """
 

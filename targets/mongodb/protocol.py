@@ -86,7 +86,7 @@ class Mongodb(WireProtocol):
         tls: `true`, `false`, or a mapping with `ca`, `certificate` and `key`, each as `{from: FILE}`; by default TLS
             is used if the server demands it.
         write_concern: number of members that must have a write before it is acknowledged, or `majority`. `default`
-            leaves it to the server. Only `majority` is claimed to survive faults.
+            leaves it to the server.
         journal: whether a write also waits for the journal on disk (`j: true`).
         read_concern: `local`, `majority`, `linearizable`, or `default` to leave it to the server. By default, the
             strongest that the server accepts. In transactions, `linearizable` selects `snapshot`.

@@ -51,7 +51,7 @@ def mongodb(
             `local`. In transactions, `linearizable` selects `snapshot`, the strongest level available.
         read_preference: the member that serves reads outside transactions: `primary`, or `nearest` for each client's
             own node.
-        election_timeout: how long a primary may be unresponsive before another one is elected, such as `2s`.
+        election_timeout: how long a primary may be unresponsive before another one is elected.
         version: a release to download from conda-forge; by default the installed one.
     """
     protocol = _Protocol(write_concern=write_concern, read_concern=str(read_concern), read_preference=read_preference)

@@ -66,12 +66,13 @@ def galera(
     Args:
         sync_wait: whether a node applies all remote commits before it reads (`wsrep_sync_wait`). Galera disables this
             by default.
-        tables: as for `mariadb`.
-        index: as for `mariadb`.
-        writes: as for `mariadb`.
-        for_update: as for `mariadb`.
-        scan: as for `mariadb`.
-        settings: server settings, such as `{innodb_flush_log_at_trx_commit: 0}`.
+        tables: number of tables that keys are spread over.
+        index: whether rows are read through a secondary index instead of the primary key.
+        writes: how rows are written: `upsert`, `update` (with an `INSERT` if needed), or `rewrite` (lists are read, and
+            written whole).
+        for_update: whether read-write transactions lock the rows that they read (`SELECT ... FOR UPDATE`).
+        scan: whether consecutive reads in a transaction are combined into one range query.
+        settings: settings of the server, by their own names.
         version: as for `mariadb`.
     """
     fresh = flag(NAME, "sync_wait", sync_wait)

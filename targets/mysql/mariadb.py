@@ -68,12 +68,11 @@ def mariadb(
             `read-uncommitted`.
         tables: number of tables that keys are spread over.
         index: whether rows are read through a secondary index instead of the primary key.
-        writes: how rows are written: `upsert` (`INSERT ... ON DUPLICATE KEY UPDATE`), `update` (`UPDATE`, then `INSERT`
-            if there is no such row), or `rewrite` (like `update`, but lists are read first and written as a whole).
+        writes: how rows are written: `upsert`, `update` (with an `INSERT` if needed), or `rewrite` (lists are read, and
+            written whole).
         for_update: whether read-write transactions lock the rows that they read (`SELECT ... FOR UPDATE`).
-        scan: whether consecutive reads in a transaction are combined into one range query (`WHERE id BETWEEN ...`),
-            which can expose phantoms.
-        settings: server settings, such as `{innodb_snapshot_isolation: true}`.
+        scan: whether consecutive reads in a transaction are combined into one range query.
+        settings: settings of the server, by their own names.
         version: a release available from the machine's APT sources; by default the installed one.
     """
     chosen = target.checked_level(NAME, isolation, LEVELS)

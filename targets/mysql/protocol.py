@@ -250,18 +250,18 @@ class Mysql(SqlProtocol):
     """MySQL's protocol: transactions on MySQL, MariaDB, their proxies, and compatible servers.
 
     Args:
-        user: the user to log in as; by default that of the compose service's variables, or `root`.
+        user: the user; by default `root`.
         password: the user's password.
         database: the database for splitbrain's tables; by default one named `splitbrain` is created.
         tls: `true`, `false`, or a mapping with `ca`, `certificate` and `key`, each as `{from: FILE}`; by default TLS
             is used if the server demands it.
         isolation: the level that every transaction requests: `serializable`, `repeatable-read`, `read-committed` or
             `read-uncommitted`; by default the strongest that the server accepts, and each of them in a campaign.
-        definite: the errors of `COMMIT` that guarantee a rollback, such as `[1213, 3101]`; by default only the
-            conflicts of a system with one node.
+        definite: the codes of the errors of `COMMIT` that guarantee a rollback; by default only the conflicts of a
+            single node.
         begin: the statements that begin a transaction, if the probe finds none. `{level}` stands for the level, which
             is then not read back.
-        session: statements to run after each login, such as `SET wsrep_sync_wait = 7`.
+        session: statements to run after each login.
         after_create: statements to run on each node on which the tables were created, or a mapping from nodes or roles
             to their statements. A statement with `{table}` runs once for each table.
         replication: `none` if no other server ever takes over, or else `synchronous` or `asynchronous`. It selects the

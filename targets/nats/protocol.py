@@ -75,12 +75,12 @@ _BCRYPT = re.compile(r"\$2[a-z]?\$")
 class Nats(WireProtocol):
     """NATS JetStream 2.9 and later.
 
-    The clients use the stream `splitbrain`, with the subjects `log.>` and `set.>`. Power failures are claimed only if
-    the servers run with `sync_interval: always`.
+    The clients use the stream `splitbrain`, with the subjects `log.>` and `set.>`. A compose service's login is in
+    `--user` and `--pass`.
 
     Args:
-        user: the user, if the servers require a login. By default, a compose service's `--user`.
-        password: the user's password. By default, a compose service's `--pass`.
+        user: the user, if the servers demand a login.
+        password: the user's password.
         tls: `true`, `false`, or a mapping with `ca`, `certificate` and `key`, each as `{from: FILE}`; by default TLS
             is used if the server demands it.
         replicas: number of replicas of the stream, up to 5. By default, the number of nodes with clients, up to 3.

@@ -27,9 +27,9 @@ def nats(*, sync: float | str = "default", replicas: int = 3, version: str | Non
 
     Args:
         sync: when servers sync messages to disk: `always` (before acknowledging them), or an interval such as `10s`.
-            These values need version 2.10 or later. With `default`, servers sync every two minutes.
+            With `default`, servers sync every two minutes.
         replicas: number of replicas of the stream, capped at 5 and at the number of nodes. The `membership` fault needs
-            at least 2, because removing a peer deletes its replica without copying it first.
+            at least 2.
         version: a release to download from the Go module proxy; by default the installed one.
     """
     interval = None

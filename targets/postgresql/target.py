@@ -166,20 +166,17 @@ def postgresql(
         isolation: isolation level of all transactions: `serializable`, `repeatable-read` or `read-committed`.
         tables: number of tables that keys are spread over.
         index: whether rows are read through a secondary index instead of the primary key.
-        writes: how rows are written: `upsert` (`INSERT ... ON CONFLICT`), `update` (`UPDATE`, then `INSERT` if there is
-            no such row), or `rewrite` (like `update`, but lists are read first and written as a whole).
+        writes: how rows are written: `upsert`, `update` (with an `INSERT` if needed), or `rewrite` (lists are read, and
+            written whole).
         for_update: whether read-write transactions lock the rows that they read (`SELECT ... FOR UPDATE`).
-        scan: whether consecutive reads in a transaction are combined into one range query (`WHERE id BETWEEN ...`),
-            which can expose phantoms.
+        scan: whether consecutive reads in a transaction are combined into one range query.
         synchronous: which standbys must confirm a commit before it is acknowledged: `any` (one), `all`, `none`,
             or their number.
-        failover: whether a failed primary is replaced before it restarts. The most advanced standby is promoted, and
-            the former primary is rebuilt as its copy. Without failover, writes wait for the primary to restart.
+        failover: whether a failed primary is replaced before it restarts.
         reads: where read-only transactions run: `primary`, or `local` for the client's own node. Standbys
             do not support `serializable`, and use `repeatable-read` instead.
-        patience: how long clients wait for a commit before they cancel it, as drivers do after a timeout, such as
-            `1s`; by default a client gives up without cancelling, and the server keeps waiting.
-        settings: server settings, such as `{synchronous_commit: remote_apply}`.
+        patience: how long clients wait for a commit before they cancel it; by default they never cancel.
+        settings: settings of the server, by their own names.
         version: a release to download from conda-forge; by default the installed one.
     """
     chosen = target.checked_level(NAME, isolation, tuple(PROMISED))

@@ -30,8 +30,8 @@ def pysyncobj(
 
     Args:
         python: the name or absolute path of a Python interpreter that has the `pysyncobj` package.
-        snapshot_count: number of log entries after which a member writes a snapshot.
-        state_kb: size of the padding in the replicated state, in kilobytes. Snapshots are sent in parts of 64 KB.
+        snapshot_count: number of log entries between snapshots.
+        state_kb: size of the padding in the replicated state, in kilobytes.
         version: a release to download from PyPI; by default the installed one.
     """
     if not isinstance(python, str) or not python:

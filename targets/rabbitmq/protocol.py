@@ -178,8 +178,8 @@ _BITNAMI_LOGIN = {"user": "user", "password": "bitnami"}
 class Amqp(WireProtocol):
     """AMQP 0-9-1 with publisher confirms, as in RabbitMQ 3.10 and later.
 
-    The clients use the queues `splitbrain-queue-N`, with a PLAIN login. For Bitnami's image, the login comes from
-    `RABBITMQ_USERNAME`, `RABBITMQ_PASSWORD` and `RABBITMQ_VHOST`.
+    The clients use the queues `splitbrain-queue-N`, with a PLAIN login. Bitnami's image has it in `RABBITMQ_USERNAME`,
+    `RABBITMQ_PASSWORD` and `RABBITMQ_VHOST`.
 
     Args:
         user: the user. By default, a compose service's `RABBITMQ_DEFAULT_USER`, or else `guest`.
@@ -188,7 +188,7 @@ class Amqp(WireProtocol):
         tls: `true`, `false`, or a mapping with `ca`, `certificate` and `key`, each as `{from: FILE}`; by default TLS
             is used if the server demands it.
         queues: `quorum`, or `classic` for durable queues of the broker's default type. By default, RabbitMQ gets quorum
-            queues. With `classic`, power failures are not claimed, because RabbitMQ confirms before it syncs.
+            queues.
         accepted: the facts that the servers have reported. splitbrain finds them out, and stores them in the plan.
     """
 

@@ -241,9 +241,9 @@ class Redis(WireProtocol):
 
     Args:
         user: the ACL user; by default, Redis's `default`.
-        password: the user's password; by default, that of a compose service's command or variables.
-        tls: `true`, `false`, or a mapping with the PEM texts `ca`, `certificate` and `key`; by default, as the servers
-            require.
+        password: the user's password.
+        tls: `true`, `false`, or a mapping with `ca`, `certificate` and `key`, each as `{from: FILE}`; by default TLS is
+            used if the server demands it.
         accepted: the layout of the servers and the commands that they accept; splitbrain finds them and sets this.
     """
 

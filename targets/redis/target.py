@@ -60,11 +60,11 @@ def redis(
     """Redis 7 with Sentinel: a primary with asynchronous replicas and automatic failover.
 
     Args:
-        down_after: how long a server may be unresponsive before a sentinel considers it down, such as `1s`.
-        failover_timeout: Sentinel's timeout for a failover, such as `3s`.
+        down_after: how long a server may be unresponsive before a sentinel considers it down.
+        failover_timeout: Sentinel's timeout for a failover.
         min_replicas: number of replicas that must have responded in the last 2 s for the primary to accept writes; 0
             for none.
-        lock: the time after which a lock expires, such as `10s`.
+        lock: the time after which a lock expires.
         copies: number of replicas that must have a write before it counts as acknowledged (Redis's `WAIT`).
         sync: when servers sync changes to their disks: `always` before they are acknowledged, or `everysec`, as Redis
             does by default.

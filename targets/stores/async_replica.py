@@ -20,11 +20,11 @@ def async_replica(
     """Primary with asynchronous replicas: always readable, but a failover can lose acknowledged writes.
 
     Args:
-        lease_ms: how long a primary's lease lasts, in milliseconds; without a primary, failover takes about that long.
-        batch_ms: how long the primary collects new entries before it sends them together, in milliseconds.
+        lease_ms: how long a primary's lease lasts.
+        batch_ms: how long a server collects changes before it sends them.
         beat_ms: how often an idle primary contacts its replicas, in milliseconds.
         snapshot_records: number of records after which the log is compacted into a snapshot.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {
         "lease_ms": round(number("async-replica", "lease_ms", lease_ms, min=50, max=60_000)),

@@ -17,7 +17,7 @@ def cache(*, ttl_ms: float = 1_000, stale_ms: float = 3_000, fetch_ms: float = 2
         ttl_ms: how long a cached copy is used without asking the primary, in milliseconds.
         stale_ms: maximum age of a copy that is served when the primary does not respond, in milliseconds.
         fetch_ms: how long a cache waits for the primary, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {
         "ttl_ms": round(number("cache", "ttl_ms", ttl_ms, min=1, max=3_600_000)),

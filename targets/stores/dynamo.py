@@ -14,7 +14,7 @@ def dynamo(*, gossip_ms: float = 200, bug: str | None = None) -> Toy:
 
     Args:
         gossip_ms: mean interval between anti-entropy exchanges, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {"gossip_ms": number("dynamo", "gossip_ms", gossip_ms, min=10, max=60_000)}
     return bundled("dynamo", options, CLAIMS, ("siblings",), BUGS, TRIALS).with_bug(bug)

@@ -13,9 +13,9 @@ def multi_leader(*, batch_ms: float = 5, gossip_ms: float = 400, bug: str | None
     """Multi-leader replication: always available, with last-writer-wins conflict resolution.
 
     Args:
-        batch_ms: how long a server collects changes before it sends them together, in milliseconds.
+        batch_ms: how long a server collects changes before it sends them.
         gossip_ms: mean interval between anti-entropy exchanges, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     batch = number("multi-leader", "batch_ms", batch_ms, min=0, max=1_000)
     gossip = number("multi-leader", "gossip_ms", gossip_ms, min=10, max=60_000)

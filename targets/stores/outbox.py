@@ -14,7 +14,7 @@ def outbox(*, limit: int = 200, bug: str | None = None) -> Toy:
 
     Args:
         limit: number of orders that may wait for delivery at a branch; more are refused.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {"limit": integer("outbox", "limit", limit, min=1, max=1_000_000)}
     return bundled("outbox", options, CLAIMS, ("orders",), BUGS, TRIALS).with_bug(bug)

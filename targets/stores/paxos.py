@@ -14,7 +14,7 @@ def paxos(*, round_ms: float = 400, bug: str | None = None) -> Toy:
 
     Args:
         round_ms: how long a proposer waits for a majority, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {"round_ms": number("paxos", "round_ms", round_ms, min=10, max=10_000)}
     return bundled(

@@ -23,12 +23,12 @@ def primary_backup(
     """Primary and backups with a lease: a consistent key-value store with automatic failover.
 
     Args:
-        lease_ms: how long a primary's lease lasts, in milliseconds; without a primary, failover takes about that long.
+        lease_ms: how long a primary's lease lasts.
         drift: safety margin for clock drift, as a fraction of the lease from 0 to 0.5; the primary stops this early.
-        batch_ms: how long the primary collects new entries before it sends them together, in milliseconds.
+        batch_ms: how long a server collects changes before it sends them.
         beat_ms: how often an idle primary contacts its replicas, in milliseconds.
         snapshot_records: number of records after which the log is compacted into a snapshot.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {
         "lease_ms": round(number("primary-backup", "lease_ms", lease_ms, min=50, max=60_000)),

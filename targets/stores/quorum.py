@@ -33,7 +33,7 @@ def quorum(
         w: number of replicas that must acknowledge a write (requires `n`); a majority by default.
         write_back: whether a read first writes the value that it returns to `w` replicas.
         round_ms: interval between attempts to reach the replicas, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options: dict[str, Any] = {"write_back": flag("quorum", "write_back", write_back), **sizes("quorum", n, r, w)}
     options["round_ms"] = number("quorum", "round_ms", round_ms, min=10, max=10_000)

@@ -28,11 +28,11 @@ def raft(
     """Raft: a consistent key-value store whose servers elect a leader and replicate one log.
 
     Args:
-        election_ms: election timeout, in milliseconds; a follower waits between one and two times this long.
+        election_ms: the shortest election timeout.
         heartbeat_ms: how often an idle leader contacts the others, in milliseconds; at most a third of `election_ms`.
-        batch_ms: how long the leader collects new entries before it sends them together, in milliseconds.
+        batch_ms: how long a server collects changes before it sends them.
         snapshot_records: number of records after which the log is compacted into a snapshot.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     election = number("raft", "election_ms", election_ms, min=10, max=60_000)
     heartbeat = number("raft", "heartbeat_ms", heartbeat_ms, min=1, max=60_000)

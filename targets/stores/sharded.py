@@ -19,10 +19,10 @@ def sharded(
     """Sharded store: each key has one owner, and transactions across shards use two-phase commit.
 
     Args:
-        shards: number of shards; with fewer than 20, there is no guarantee of how many keys a node failure affects.
+        shards: number of shards. The claim `contained` needs at least 20.
         rebalance_ms: how often a shard moves to another node, in milliseconds; 0 for never.
         snapshot_records: number of records after which the log is compacted into a snapshot.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {
         "shards": integer("sharded", "shards", shards, min=1, max=SHARDS_MAX),

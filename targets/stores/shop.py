@@ -14,10 +14,10 @@ def shop(*, election_ms: float = 300, heartbeat_ms: float = 60, gossip_ms: float
     """Shop: a store that combines an always available product catalog with a consistent checkout.
 
     Args:
-        election_ms: election timeout of the checkout's Raft group, in milliseconds.
+        election_ms: the shortest election timeout.
         heartbeat_ms: how often an idle leader contacts the others, in milliseconds; at most a third of `election_ms`.
         gossip_ms: mean interval between anti-entropy exchanges, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {
         "election_ms": round(number("shop", "election_ms", election_ms, min=10, max=60_000)),

@@ -22,7 +22,7 @@ def sloppy_quorum(
         r: number of responses that a read waits for; a majority of `n` by default.
         w: number of confirmations that a write waits for; a majority of `n` by default.
         handoff_ms: interval between attempts to hand hinted writes off to their replicas, in milliseconds.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options: dict[str, Any] = dict(sizes("sloppy-quorum", n, r, w))
     options["handoff_ms"] = number("sloppy-quorum", "handoff_ms", handoff_ms, min=10, max=60_000)

@@ -15,10 +15,10 @@ def sync_replicas(
     """Primary with synchronous replicas: consistent, but one unreachable replica stops all writes.
 
     Args:
-        batch_ms: how long the primary collects new entries before it sends them together, in milliseconds.
+        batch_ms: how long a server collects changes before it sends them.
         beat_ms: how often an idle primary contacts its replicas, in milliseconds.
         snapshot_records: number of records after which the log is compacted into a snapshot.
-        bug: name of a planted bug, see `splitbrain list bugs`; none by default.
+        bug: name of a bug to plant.
     """
     options = {
         "batch_ms": number("sync-replicas", "batch_ms", batch_ms, min=0, max=1_000),

@@ -356,7 +356,7 @@ class Leader(Strict):
     """The HTTP request that asks a node which node is the leader."""
 
     request: str
-    """The method and the path. If the nodes with clients name no leader, the others with the same port are asked."""
+    """The method and the path."""
     value: Annotated[str, AfterValidator(_result)] = "body"
     """The path to the leader's name, address or URL, or to a flag that is true on the leader itself."""
     port: Port | None = None
@@ -382,8 +382,8 @@ class Ready(Strict):
     command: NodeWords | None = None
     """A command that must exit with 0 on the node."""
     operation: Literal["read", "write"] | None = None
-    """`read` or `write`, which the client must perform successfully. It uses the key 999999999, and is not part of the
-    history. `write` needs a client for `read-write` or `register`."""
+    """`read` or `write`, which the client must perform successfully. `write` needs a client for `read-write` or
+    `register`."""
     nodes: Names = []
     """The roles or nodes to check; by default, those that serve clients."""
 
@@ -405,7 +405,7 @@ class Step(Strict):
     """An entry of `setup`: a command, or a mapping with these fields."""
 
     command: NodeWords
-    """The command. It has the environment, user and working directory of the node's first program."""
+    """The command, which runs like the node's first program."""
     node: str | None = None
     """The node on which it runs; by default, the first that serves clients. A role stands for its first node."""
     retry: bool = True
@@ -482,8 +482,8 @@ class TestFields(Strict):
     """The time limit for the start and the setup, and again for `ready`; 60 s by default in a target file. If it is
     set, it also limits the wait for a node's ports."""
     start_date: Annotated[str, AfterValidator(field_types.normalized_date)] | None = None
-    """The date at which a simulation begins, or `now`. The default is 2026-01-01, or later if a TLS certificate that
-    the file names or contains would not be valid yet."""
+    """The date at which a simulation begins, or `now`; by default 2026-01-01, or later if a TLS certificate needs
+    that."""
     leader: str | Leader | None = None
     """The name of the leader, or the request that finds it, so that faults can aim at it."""
     spare: Annotated[dict[str, Annotated[Names, AfterValidator(_families)]], BeforeValidator(_spared)] = {}
@@ -614,17 +614,16 @@ class Fields(TestFields, NodeFields):
     """For `docker`, the Debian packages that the program needs. If they include Python modules, `python3` and `python`
     are Debian's Python."""
     image: str | None = None
-    """For `docker`, the base image; a slim Python image by default. Files that a command names as arguments are copied
-    to the same paths in it."""
+    """For `docker`, the base image; a slim Python image by default."""
     dockerfile: FileBeside | None = None
     """For `docker`, a Dockerfile instead of `image`. The file's directory is the build context, so exclude `runs` in
-    `.dockerignore`. An image without a shell is layered on a slim Python image."""
+    `.dockerignore`."""
     standalone: bool = False
     """Whether campaigns also test a single node."""
     variants: dict[RoleName, Override] = {}
     """Named sets of node fields under which the claims hold too. Campaigns test each."""
     variant: str | None = None
-    """The name of the variant to run."""
+    """The variant to run."""
 
     @model_validator(mode="before")
     @classmethod

@@ -121,8 +121,7 @@ class NodeFields(Strict):
     """The fields that describe one node."""
 
     command: NodeWords | None = None
-    """The command that starts the server in the foreground. A word that names a file beside the target file becomes its
-    absolute path."""
+    """The command that starts the server in the foreground. It may name files beside the target file."""
     programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(with_command)]] = {}
     """Further programs by name, each a command or a mapping with `command` and any of `port`, `environment`,
     `directory` and `unprivileged`. They share the node's data and faults, and have separate logs."""
@@ -135,7 +134,7 @@ class NodeFields(Strict):
     directory: Template | None = None
     """The working directory; `{data}` by default."""
     unprivileged: bool = False
-    """Whether the server runs as a user who owns the data directory, for servers that refuse to run as root."""
+    """Whether the server runs as an ordinary user."""
     hostname: HostName | None = None
     """The host name, such as `db{number}.example.test`; the node's name by default."""
     aliases: list[HostName] = []
@@ -147,8 +146,7 @@ class NodeFields(Strict):
     connections, `healthy`, or `completed` once it has exited with 0. The default is `completed` for a one-shot node,
     and otherwise `healthy`."""
     restart: Literal["no", "on-failure", "always"] = "no"
-    """With `on-failure` or `always`, a node whose program exits starts again after a delay that grows as in Docker.
-    Such an exit is not a crash."""
+    """With `on-failure` or `always`, a node whose program exits starts again, as in Docker."""
     one_shot: bool = False
     """Whether the command runs once, and must exit with 0 before the load."""
     upgrade: NewVersion | None = None
@@ -472,8 +470,7 @@ Allowance = Annotated[dict[str, Names], BeforeValidator(_allowance), AfterValida
 class ApiFields(Strict):
     """The setting `api`.
 
-    A resource is named by the path at which it is created, or by the end of that path. In `allow`, a resource's whole
-    path names only that resource.
+    A resource is named by the path at which it is created, or by the end of that path.
     """
 
     openapi: Annotated[str, AfterValidator(_location)]

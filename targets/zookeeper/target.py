@@ -57,9 +57,8 @@ def zookeeper(
         reads: `quorum` precedes each read with a request that needs a quorum. `sync` precedes it with a `sync`, and may
             return stale data after a leader change. `local` reads the node's local state.
         tick_ms: ZooKeeper's `tickTime`, in milliseconds.
-        sync_limit: ZooKeeper's `syncLimit`: the number of ticks for which a follower may be unresponsive or lag. The
-            limit for connecting to a leader is twice as long.
-        snapshot_count: number of transactions after which ZooKeeper writes a snapshot.
+        sync_limit: ZooKeeper's `syncLimit`: the number of ticks for which a follower may be unresponsive or lag.
+        snapshot_count: number of log entries between snapshots.
         version: a release to download from Maven Central; by default the installed one.
     """
     protocol = _Protocol(reads=reads)

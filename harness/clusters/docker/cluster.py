@@ -72,8 +72,7 @@ class DockerCluster(AgentCluster):
 
     Args:
         image: The base image of the nodes. The default is a slim Python image, which is pulled or built. A store on the
-            node runtime needs `python3` 3.11 or later in the image. Real programs are installed from Debian packages,
-            unless the image has them.
+            node runtime needs `python3` 3.11 or later in the image.
     """
 
     name: ClassVar[str] = reaper.CLUSTER

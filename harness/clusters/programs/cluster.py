@@ -103,14 +103,11 @@ class ProgramsCluster(Cluster):
         sync_ms_min: Minimum duration of a disk sync.
         sync_ms_max: Maximum duration of a disk sync.
         file_system: The file system whose rules a power loss follows: `ext4`, or the weaker `unordered`.
-        stall_reads: Mean number of clock reads between thread stalls, which let other threads run ahead as on a busy
-            machine. 0 disables stalls.
+        stall_reads: Mean number of clock reads between thread stalls. 0 disables stalls.
         stall_ms_min: Minimum duration of a thread stall.
         stall_ms_max: Maximum duration of a thread stall.
-        stall_threads: Whether threads also stall at system calls and atomic instructions, for 1 to 32 ms. A number
-            allows only that many stalls.
-        split_writes: Whether TCP splits and joins the data that a node receives, at random places. A number allows
-            only that many splits.
+        stall_threads: Whether threads also stall at system calls and atomic instructions, for 1 to 32 ms.
+        split_writes: Whether TCP splits and joins the data that a node receives, at random places.
         stagger_held: Whether the TCP data that a fault has held back arrives at random times after the heal.
         split_input: Whether one read of a Maelstrom program's standard input may return part of a line or several
             lines, as on a real pipe.

@@ -54,8 +54,7 @@ class SimCluster(Cluster):
         sync_ms_min: Minimum duration of a disk sync.
         sync_ms_max: Maximum duration of a disk sync.
         file_system: The ordering of changes after a kill or a power loss: `ext4`, or the weaker `unordered`.
-        programs: Run the nodes as real processes even if the store is a Python class. Targets made of real programs
-            always run as processes.
+        programs: Run the nodes as real processes even if the store is a Python class.
     """
 
     is_simulated = True

@@ -347,8 +347,7 @@ class SshCluster(AgentCluster):
     """Remote machines reached over SSH, one per node, in the order listed.
 
     Args:
-        hosts: The machines, each written `user@host:port`, or as an alias of your SSH configuration. `--hosts` also
-            sets this option. Required.
+        hosts: The machines, each written `user@host:port`, or as an alias of your SSH configuration. Required.
         addresses: The IPv4 addresses at which the nodes reach each other. The default is the address at which each
             machine receives the SSH connection.
         key: The path of the private key for login. The default is the keys that `ssh` would use.

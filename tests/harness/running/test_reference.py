@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import HarnessError, UnknownName
-from splitbrain.harness.cli import reference
+from splitbrain.harness.cli import reference, reference_pages
 
 PLUGIN = '''
 """A module of plugins."""
@@ -131,18 +131,18 @@ def test_a_plugin_that_does_not_load_is_one_line_with_the_reason() -> None:
 
 @pytest.mark.usefixtures("third_party")
 def test_the_page_has_them_all_and_no_cell_breaks_its_table() -> None:
-    page = reference.page("workloads")
-    assert "[x-load](#x-load)" in page
+    page = reference_pages.page("workloads")
     assert "## x-load\n\nReads and writes | at once." in page
     assert "| `high` | `required` | The ends of low\\|high. |" in page
     assert "## x-gone\n\nWorkload 'x-gone' of reference-plugins does not load" in page
 
 
 def test_an_option_that_many_plugins_share_is_described_once_and_keeps_each_default() -> None:
-    page = reference.page("workloads")
+    page = reference_pages.page("workloads")
     assert page.count("Operations per second, over all clients") == 1
     assert "`rate: 100`" in page and "`rate: 400`" in page
-    assert "| `rate` | `100` | Transactions per second" in page
+    assert "`mix: {transfer: 3, read: 1}`" in page
+    assert "| `accounts` | `8` | Number of accounts" in page
 
 
 @pytest.mark.usefixtures("third_party")

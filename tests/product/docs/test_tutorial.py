@@ -12,7 +12,7 @@ import shell
 import yaml
 
 from splitbrain.harness.basics import plugins
-from splitbrain.harness.cli import reference
+from splitbrain.harness.cli import reference, reference_pages
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.targets.toy import Toy
 from tests.support.supervised import needs_supervisor
@@ -97,7 +97,7 @@ def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: Path, k
 def test_the_reference_is_what_the_code_says() -> None:
     for kind in reference.KINDS:
         page = ROOT / "docs" / "reference" / f"{kind}.md"
-        assert page.read_text() == reference.page(kind), "run: splitbrain list --markdown docs/reference"
+        assert page.read_text() == reference_pages.page(kind), "run: splitbrain list --markdown docs/reference"
 
 
 def test_the_page_about_plans_has_every_field_with_its_default() -> None:

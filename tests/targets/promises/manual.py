@@ -16,8 +16,8 @@ PAGE = Path(__file__).parents[3] / "docs" / "database-promises.md"
 _INTRODUCTION = """\
 # What each database promises
 
-These tables decide the [default claims](databases.md) of a database. A row applies to a server that
-reports the facts in its first column, and links to the vendor's statement. Several rows may apply at once.
+These tables decide the [default claims](databases.md#default-claims) of a database. Each row applies to a server that
+reports the facts in its first column, and links to the vendor's statement.
 
 | the default claims | meaning |
 | --- | --- |
@@ -25,37 +25,20 @@ reports the facts in its first column, and links to the vendor's statement. Seve
 | measure losses | Runs report the writes that these faults lose, and do not fail for them. |
 | omit | No default claim covers these faults, because the server may not work again after them. |
 
-A setting that gives up syncs omits power losses, unless splitbrain's tests show with a
-[crash sweep](faults.md) that the server starts again.
+If `storage` is memory or perhaps memory, the default claims omit `kill` and `power`, except for TiDB and where a table
+says otherwise.
 
-A restart erases [data that is stored in memory](https://docs.docker.com/engine/storage/tmpfs/). If `storage` is
-memory or perhaps memory, the default claims therefore omit `kill` and `power`. That holds for every product except
-TiDB, unless its table has its own row for `storage`.
-
-Most facts are settings, under the server's own names. These are not:
-
-| fact | meaning |
-| --- | --- |
-| `storage` | Where the data is. |
-| `observed syncs` | How often the server was seen to sync. |
-| `replication` | How the servers replicate. `certified` means several writers in Galera or Group Replication. |
-| `manager` | `patroni` if Patroni runs the server. |
-| `proxy` | `Pgpool-II with failover` if the clients use Pgpool-II, and its settings let it detach a server. |
-| `brokers for internal topics` | Whether the brokers suffice for the replicas of Kafka's own topics. |
-| `acks`, `sync`, `queues`, `write_concern`, `j` | The options of the clients. `j` is the option `journal`. |
+Most facts are settings of the server. `acks`, `sync`, `queues`, `write_concern` and `j` (`journal`) are options of the
+clients. `replication` is `certified` for several writers in Galera or Group Replication.
 
 splitbrain's tests run each row on the real server, unless the page says otherwise. A language model has compared the
-rows, except those about clocks, with stored copies of the vendors' documentation (model-labelled). Some copies were
-older than the linked pages.
+rows, except those about clocks, with stored and partly older copies of the vendors' documentation (model-labelled).
 
 The tables differ from the vendors in these cases. State your own `claims` if one of them concerns you.
 
-- **Redis and Valkey** get no claim for a power loss, even with `appendfsync always`. The vendors expect at most a
-  truncated file, but a torn one may stop the server.
-- **NATS** without `sync_interval: always` gets none either. The vendor admits the loss of recent messages, but a whole
-  stream may vanish.
-- **Kafka** must restart after a power loss although it does not sync its records. That is its default and its design.
-  The tests show it with a power loss of the whole broker, but with no crash sweep.
+- **Redis and Valkey** get no claim for a power loss, because a torn file may stop the server.
+- **NATS** without `sync_interval: always` gets none either, because a whole stream may vanish.
+- **Kafka** must restart after a power loss although it does not sync its records. No crash sweep tests that.
 - **Some unsafe settings are not asked for**, so the claims under crashes demand too much: MariaDB's `--debug-no-sync`,
   unlogged tables in PostgreSQL, and TiKV's data in memory.
 
@@ -74,7 +57,7 @@ def _section(product: Product) -> str:
     original = next(other for other in PRODUCTS if _meanings(other) == _meanings(product))
     if original is product:
         lines = (_line(row) for row in product.rows if row != in_memory())
-        parts.append("\n".join(["| if | the default claims | because |", "| --- | --- | --- |", *lines]))
+        parts.append("\n".join(["| if | the default claims |", "| --- | --- |", *lines]))
     else:
         sources = dict.fromkeys(row.source for row in product.rows)
         parts.append(f"The table of {original.name} applies. Sources: {', '.join(f'<{url}>' for url in sources)}.")
@@ -87,8 +70,8 @@ def _meanings(product: Product) -> list[Row]:
 
 def _line(row: Row) -> str:
     conditions = ", ".join(_condition(name, condition) for name, condition in row.when.items()) or "always"
-    unshown = f" (not shown by a test: {row.unshown})" if row.unshown else ""
-    return f"| {conditions} | {_effects(row)} | [{row.says}]({row.source}){unshown} |"
+    unshown = " (untested)" if row.unshown else ""
+    return f"| {conditions} | [{_effects(row)}]({row.source}){unshown} |"
 
 
 def _condition(name: str, condition: Condition) -> str:

@@ -38,8 +38,8 @@ class Api(BaseWorkload):
 
     Args:
         resources: the resources to use, by their paths, along with their parents; all by default.
-        patience: time after which an answer that is still wrong after the load counts as a violation. By default, the
-            plan's `patience` applies, but at least 15 s.
+        patience: time after the load in which a wrong answer may be corrected; by default the plan's `patience`, but at
+            least 15 s.
         learn: learn the API instead of testing it; splitbrain sets this for the run that precedes the first test.
     """
 
