@@ -12,14 +12,17 @@ import pytest
 import splitbrain
 from splitbrain import Outcome, UsageError, Verdict
 from splitbrain.harness.batch.judged_run import Keep
+from splitbrain.harness.clusters.programs import processes
 from splitbrain.harness.clusters.programs.children import Child, victim
 from splitbrain.harness.contracts.system import System, SystemNode
+from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.nemesis_options import aimed
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.running.admission import admit
+from splitbrain.harness.running.run import record_and_judge
 from splitbrain.harness.search.candidates import Candidates, scope_of
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.readings import Instruments, profile_of
@@ -102,6 +105,19 @@ def test_a_correct_server_survives_the_death_of_a_process(
 
 @pytest.mark.system
 @needs_supervisor
+@pytest.mark.parametrize("kind", ["forking", "scheduling"])
+def test_a_process_that_its_parent_starts_anyway_replaces_no_worker(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    monkeypatch.setattr(processes, "victim", lambda children, *_, **__: children[0])
+    plan = Plan.build(plan_fields(tmp_path, server(kind), {"kill": {"processes": "one"}}) | {"time": 8})
+    outcome = record_and_judge(resolve(plan), RunFolder.create(tmp_path, kind, 1))
+    assert outcome.faults[0]["resolved"]["replaced_on"] == []
+    assert outcome.verdict is Verdict.PASS, (outcome.problem, outcome.claims)
+
+
+@pytest.mark.system
+@needs_supervisor
 def test_a_wrapper_may_exit_with_its_only_child(tmp_path: Path) -> None:
     target = behind("proxy", spare=["store"])
     target["roles"]["proxy"]["command"] = ["sh", "-c", f"{shlex.join([*PROGRAM, 'proxy', 'store'])}; exit 1"]
@@ -118,6 +134,7 @@ def test_an_unaimed_kill_spares_supervisors_and_only_a_like_sibling_replaces_its
     assert Child(4, 2, 4, ["python", "--pipe=11"], has_executed=True, last_turn_ns=0).succeeds(worker)
     assert not Child(4, 2, 4, ["sleep", "1"], has_executed=True, last_turn_ns=0).succeeds(worker)
     assert not Child(4, 1, 4, worker.argv, has_executed=True, last_turn_ns=0).succeeds(worker)
+    assert not Child(4, 2, 4, worker.argv, has_executed=True, last_turn_ns=0, is_handler=True).succeeds(worker)
 
 
 @pytest.mark.system

@@ -7,6 +7,8 @@ Three forked workers take turns with a lock, and the master replaces any that di
 - `unsupervised`: like `shared-lock`, but the master replaces no worker.
 - `stale-lock`: the lock is a link to its owner's ID. A worker that finds a dead owner moves the link aside, although
   another may have done so and taken the lock meanwhile.
+- `forking`, `scheduling`: the master never replaces its only worker. It forks a handler for each connection, which
+  waits for that worker, or a short job several times a second.
 - `proxy`, `forgetful-proxy`: forwards to `HOST`, which it looks up for each request, or only once.
 """
 
@@ -22,7 +24,7 @@ PORT = 8080
 
 class Lock:
     def __enter__(self) -> None:
-        if KIND == "correct":
+        if KIND in ("correct", "forking"):
             self._file = os.open("lock", os.O_CREAT)
             fcntl.flock(self._file, fcntl.LOCK_EX)
         elif KIND == "stale-lock":
@@ -44,7 +46,7 @@ class Lock:
         return True
 
     def __exit__(self, *_: object) -> None:
-        if KIND == "correct":
+        if KIND in ("correct", "forking"):
             os.close(self._file)
         elif KIND == "stale-lock":
             os.remove("lock")  # noqa: PTH107
@@ -58,6 +60,8 @@ def stored() -> dict[str, str]:
 
 
 def serve(method: str, path: str, body: str) -> tuple[int, str]:
+    if KIND == "forking":
+        os.read(TICKETS[0], 1)
     with Lock():
         values = stored()
         if method == "GET":
@@ -95,6 +99,32 @@ def work() -> None:
             sys.stderr.write(f"{error}\n")
 
 
+def fork_handlers() -> None:
+    if not os.fork():
+        while True:
+            os.write(TICKETS[1], b".")
+            time.sleep(0.02)
+    while True:
+        client = LISTENER.accept()[0]
+        if not os.fork():
+            try:
+                answer(client)
+            finally:
+                os._exit(0)
+        client.close()
+
+
+def fork_jobs() -> None:
+    if not os.fork():
+        work()
+    while True:
+        time.sleep(0.05)
+        if not (job := os.fork()):
+            time.sleep(0.2)
+            os._exit(0)
+        os.waitpid(job, 0)
+
+
 LISTENER = socket.create_server((os.environ["ADDRESS"], PORT))
 if HOST:
     UPSTREAM = socket.gethostbyname(HOST[0]) if KIND == "forgetful-proxy" else HOST[0]
@@ -102,6 +132,11 @@ if HOST:
 TOKEN = os.pipe()
 os.write(TOKEN[1], b".")
 os.close(os.open("values", os.O_CREAT))
+if KIND == "forking":
+    TICKETS = os.pipe()
+    fork_handlers()
+if KIND == "scheduling":
+    fork_jobs()
 for _ in range(3):
     if not os.fork():
         work()

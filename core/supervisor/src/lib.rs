@@ -87,7 +87,7 @@
 //! | `{"do": "sdk"}` | Returns `[["n1", "server.1.jsonl"]]`: the SDK files that were written since the last such command. |
 //! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. If the command has only a `name`, restarts that program. |
 //! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. With a `serial`, kills only that child of the node. |
-//! | `{"do": "children", "node": "n1"}` | Lists the processes that the node's programs have started, each with `serial`, the `parent`'s serial, `pid`, `argv`, `has_executed` and `last_turn_ns`. The report's field `with_workers` lists the nodes that have kept such processes. |
+//! | `{"do": "children", "node": "n1"}` | Lists the processes that the node's programs have started, each with `serial`, the `parent`'s serial, `pid`, `argv`, `has_executed`, `last_turn_ns`, `is_handler` and the parent's `longest_job_ns`. The report's field `with_workers` lists the nodes that have kept such processes. |
 //! | `{"do": "callers", "node": "n1"}` | Returns `by_name`, the nodes whose programs have asked the name server for this one, and `by_address`, those that have connected to it without asking. |
 //! | `{"do": "move", "node": "n1", "address": "10.0.0.9"}` | Gives a stopped node another address, and returns it. The harness and commands can still connect to the former one. |
 //! | `{"do": "hold-arm", "node": "n1", "seed": 7}` | Holds the next thread that makes a file call of a recovery; see `engine::recovery_calls`. Returns `false` if the node has such an order. `hold-hit` returns `{"call", "file", "pid"}` or null, and `hold-release` also ends the order. |

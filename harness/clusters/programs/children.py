@@ -6,10 +6,17 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from random import Random
 
+_JOB_MARGIN = 2
+"""A job may take longer than those before it, as when it waits for the process that was killed."""
+
 
 @dataclass(frozen=True, slots=True)
 class Child:
-    """A process that a program has started. `serial` and `parent` identify processes for the whole run."""
+    """A process that a program has started. `serial` and `parent` identify processes for the whole run.
+
+    A handler was started with a connection that its parent had accepted. Any other child that has exited by itself was
+    a job. `longest_job_ns` is the longest life among the jobs of the same parent.
+    """
 
     serial: int
     parent: int
@@ -17,6 +24,8 @@ class Child:
     argv: Sequence[str]
     has_executed: bool
     last_turn_ns: int
+    is_handler: bool = False
+    longest_job_ns: int = 0
 
     @property
     def program(self) -> str:
@@ -25,7 +34,14 @@ class Child:
 
     def succeeds(self, other: Child) -> bool:
         """Returns whether the same parent has started this process in the same way as `other`."""
-        return (self.parent, self._command) == (other.parent, other._command)
+        return (self.parent, self.is_handler, self._command) == (other.parent, other.is_handler, other._command)
+
+    def trial_ns(self, delay_ns: int) -> int:
+        """Returns how long a process that appeared `delay_ns` after a kill must live to count as the replacement.
+
+        Its parent may have started it anyway, as a job. The later it came, the less likely the kill was the reason.
+        """
+        return 0 if self.is_handler else max(_JOB_MARGIN * self.longest_job_ns, delay_ns)
 
     @property
     def _command(self) -> str:

@@ -115,18 +115,23 @@ class Processes(contracts.Processes):
         if killed is None:
             return Evidence(Status.SKIPPED, why="the node had no child process")
         measured = {"program": killed.program, "pid": killed.pid}
-        known = {child.serial for child in children}
-        deadline_ns = self.now() + wait_s * 1e9
-        while self.now() < deadline_ns:
+        successor = await self._successor(node, killed, {child.serial for child in children}, wait_s)
+        return Evidence(Status.APPLIED, measured | ({"successor_pid": successor.pid} if successor else {}))
+
+    async def _successor(self, node: str, killed: Child, known: Collection[int], wait_s: float) -> Child | None:
+        """Waits for the process that replaces one that has just been killed. It is not among the `known` ones."""
+        killed_ns, seen_ns = self.now(), dict[int, int]()
+        while self.now() < killed_ns + wait_s * 1e9:
             await asyncio.sleep(POLL_S)
             if self.states()[node] == STOPPED:
                 break
-            successors = [
-                child for child in self._children(node) if child.serial not in known and child.succeeds(killed)
-            ]
-            if successors and await _listens(self.nodes[node]):
-                return Evidence(Status.APPLIED, measured | {"successor_pid": successors[0].pid})
-        return Evidence(Status.APPLIED, measured)
+            for child in self._children(node):
+                if child.serial in known or not child.succeeds(killed):
+                    continue
+                since_ns = seen_ns.setdefault(child.serial, self.now())
+                if self.now() - since_ns >= child.trial_ns(since_ns - killed_ns) and await _listens(self.nodes[node]):
+                    return child
+        return None
 
     def _children(self, node: str) -> list[Child]:
         return [Child(**child) for child in self._control.ask("children", node=node)]

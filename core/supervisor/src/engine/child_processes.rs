@@ -31,6 +31,8 @@ impl Engine {
                 "argv": arguments(child),
                 "has_executed": child.has_executed,
                 "last_turn_ns": child.last_turn_ns,
+                "is_handler": child.is_handler,
+                "longest_job_ns": self.processes[child.parent].longest_job_ns,
             })
         };
         self.children_on(node).into_iter().map(describe).collect()
@@ -39,6 +41,18 @@ impl Engine {
     /// Returns the child of `node` that has this serial number, if it is alive.
     pub(super) fn child_numbered(&self, node: usize, serial: u64) -> Option<usize> {
         self.children_on(node).into_iter().find(|child| self.processes[*child].serial == serial)
+    }
+
+    /// Notes the life of a process that has ended, if it was a job of its parent.
+    pub(super) fn note_job(&mut self, ended: usize) {
+        let job = &self.processes[ended];
+        if job.is_main || job.is_handler || !libc::WIFEXITED(job.status) {
+            return;
+        }
+        let (parent, node, started_ns) = (job.parent, job.node, job.started_ns);
+        let life_ns = self.clock.shown(node, NodeClock::Monotonic).saturating_sub(started_ns);
+        let parent = &mut self.processes[parent];
+        parent.longest_job_ns = parent.longest_job_ns.max(life_ns);
     }
 
     /// Notes the nodes that have workers. The only child of a wrapper, such as a shell, is the server itself.

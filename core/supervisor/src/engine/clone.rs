@@ -57,6 +57,8 @@ impl Engine {
         }
         let random = Random::stream(self.config.seed, serial);
         let mut process = Process::new(pid, inner_id, parent, node, &program, random);
+        process.is_handler =
+            descriptors.values().any(|held| self.world.stream(held.object).is_some_and(|stream| stream.is_accepted));
         (process.descriptors, process.is_main, process.threads_made) = (descriptors, launched.is_some(), 0);
         process.serial = serial;
         process.started_ns = self.clock.shown(node, NodeClock::Monotonic);

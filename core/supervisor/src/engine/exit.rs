@@ -142,6 +142,7 @@ impl Engine {
         let (pid, parent, descriptors) = (dead.pid, dead.parent, std::mem::take(&mut dead.descriptors));
         self.pids.remove(&pid);
         self.note_death(process);
+        self.note_job(process);
         self.log_exit(process);
         self.announce_exit(process);
         self.free_hint_pages(hints);

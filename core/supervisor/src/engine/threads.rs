@@ -188,6 +188,10 @@ pub struct Process {
     pub is_main: bool,
     /// Whether the process has loaded a program since it was forked.
     pub has_executed: bool,
+    /// Whether the process has inherited a connection that a program accepted.
+    pub is_handler: bool,
+    /// The longest life of a child that has exited by itself, and was no handler.
+    pub longest_job_ns: u64,
     pub descriptors: BTreeMap<i32, Descriptor>,
     pub closed_in_use: Vec<ClosedInUse>,
     /// The files that the process has written to, by descriptor. `None` marks a file that is not on the node's disk.
@@ -239,6 +243,8 @@ impl Process {
             program: program.into(),
             is_main: false,
             has_executed: false,
+            is_handler: false,
+            longest_job_ns: 0,
             descriptors: BTreeMap::new(),
             closed_in_use: vec![],
             files: BTreeMap::new(),

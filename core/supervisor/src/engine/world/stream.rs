@@ -30,6 +30,8 @@ pub struct Stream {
     pub is_ended: bool,
     /// Whether no more data can be sent.
     pub is_shut: bool,
+    /// Whether a program got this connection from `accept`.
+    pub is_accepted: bool,
     /// The connections that await `accept`. The queue holds a reference to each connection.
     pub backlog: VecDeque<usize>,
     pub backlog_max: usize,
@@ -47,6 +49,7 @@ impl Stream {
             received: VecDeque::new(),
             records: Records::default(),
             is_ended: false,
+            is_accepted: false,
             is_shut: false,
             backlog: VecDeque::new(),
             backlog_max: 0,

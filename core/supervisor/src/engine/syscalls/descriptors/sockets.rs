@@ -113,6 +113,9 @@ impl Engine {
         // If the caller has no free descriptor, the connection stays in the queue.
         let answer = self.answer_with(c, accepted, None, flags & SOCK_CLOEXEC != 0)?;
         self.world.stream(listener).and_then(|stream| stream.backlog.pop_front());
+        if let Some(stream) = self.world.stream(accepted) {
+            stream.is_accepted = true;
+        }
         let connection = self.world.stream(accepted).filter(|stream| stream.socket.is_inet());
         if let Some(peer) = connection.map(|stream| stream.tcp.remote_node) {
             self.end_start(c.node, peer);
