@@ -25,7 +25,7 @@ from splitbrain.harness.batch.failure_identity import (
     subject_of,
     without_failures,
 )
-from splitbrain.harness.batch.longer_runs import Pooled, Sampled, plan_with_enough_time
+from splitbrain.harness.batch.longer_runs import Pooled, Sampled, busy_plan, plan_with_enough_time
 from splitbrain.harness.batch.pool import spare_task, tell
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly, Claim, Expectation, checker_attributes
 from splitbrain.harness.contracts.target import OUTDATED
@@ -135,6 +135,7 @@ class Job:
         overrun_s: The CPU time at which a simulation is ended. It counts, but is inconclusive without a violation.
         may_wait_longer: Whether the user has set no deadline, so that a run with enough time replaces one whose writes
             were only late.
+        needs_busy_recovery: Whether a run with more load replaces one whose system recovered only when it was idle.
         pooled: What the earlier runs of a search have shown. A longer run replaces a passing one that adds to a doubt.
         is_measuring: Whether every command repeats the run, so that its recording is cached.
         has_report: Whether a saved run gets its report and its finding. `splitbrain report` can add them later.
@@ -151,6 +152,7 @@ class Job:
     subjects: Sequence[KnownFailure | str] | None = None
     overrun_s: float = math.inf
     may_wait_longer: bool = False
+    needs_busy_recovery: bool = False
     pooled: Pooled | None = None
     is_measuring: bool = False
     has_report: bool = True
@@ -238,7 +240,10 @@ def _executed(
             outcome, is_cut_off = _limited(run, cpu_limit_s, _Reporter() if job.reports_progress else None)
             attempt = _corrected(attempt, outcome)
             if not attempt and may_wait_longer:
-                attempt, may_wait_longer = plan_with_enough_time(outcome), False
+                attempt = plan_with_enough_time(outcome)
+                may_wait_longer = not attempt
+            if not attempt and job.needs_busy_recovery:
+                attempt = busy_plan(outcome)
             if not attempt and job.pooled:
                 attempt = job.pooled.longer_plan(outcome)
             if not attempt:

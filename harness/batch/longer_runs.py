@@ -1,9 +1,10 @@
 """Replaces a run by a longer one if its evidence is too thin for its verdict.
 
 - A write that the final reads lack may only be late, so the run is replayed with a long wait.
+- A system may recover only when it is idle, so a run whose load ended during a fault is replayed with more load.
 - An error after the faults may be too rare for one run to see again, so a search adds up the samples of its runs.
 
-Either way, an ordinary run gives the verdict. It can be replayed, reduced and verified like any other.
+In each case, an ordinary run gives the verdict. It can be replayed, reduced and verified like any other.
 """
 
 import logging
@@ -23,6 +24,7 @@ from splitbrain.harness.impact.measuring import has_waited
 from splitbrain.harness.plans.claims import IDEAL
 from splitbrain.harness.plans.experiment import Experiment, patience_s, resolve, stated_bound_s
 from splitbrain.harness.plans.plan import Plan
+from splitbrain.harness.recovery.probes import lacks_busy_recovery
 from splitbrain.harness.recovery.settling import awaited_claims, time_to_settle_s
 from splitbrain.harness.running.lifecycle import Progress
 from splitbrain.harness.running.outcome import Outcome
@@ -30,8 +32,25 @@ from splitbrain.harness.running.run import side_run
 from splitbrain.harness.running.withdrawals import RecordedRun
 from splitbrain.harness.verdicts import recovery
 from splitbrain.harness.verdicts.comparison import RecordedLoad, Sample
+from splitbrain.harness.verdicts.judge import is_cut_off
 
 _log = logging.getLogger("splitbrain")
+
+
+def execute_with_enough_time(experiment: Experiment, runs_root: Path, progress: Progress | None = None) -> Outcome:
+    """Executes a plan from the user, like `execute` without its replay."""
+    outcome = execute(experiment, runs_root, progress, with_replay=False)
+    while longer := _replacement(outcome):
+        shutil.rmtree(outcome.folder.path, ignore_errors=True)  # its report would contradict the result
+        outcome = execute(resolve(longer), runs_root, progress, with_replay=False)
+    return outcome
+
+
+def _replacement(outcome: Outcome) -> Plan | None:
+    """Each applies only once, because a plan with enough time has a deadline, and a busy one lacks no evidence."""
+    with_enough_time = None if has_deadline(outcome.experiment.plan) else plan_with_enough_time(outcome)
+    return with_enough_time or busy_plan(outcome)
+
 
 # Late writes.
 
@@ -50,15 +69,6 @@ _DELAYS_ALLOWED = 2
 def has_deadline(plan: Plan) -> bool:
     """Returns whether a plan from the user says how long a system may take to settle."""
     return bool(plan.recovery) or plan.patience is not None
-
-
-def execute_with_enough_time(experiment: Experiment, runs_root: Path, progress: Progress | None = None) -> Outcome:
-    """Executes a plan from the user, like `execute` without its replay."""
-    outcome = execute(experiment, runs_root, progress, with_replay=False)
-    if has_deadline(experiment.plan) or not (longer := plan_with_enough_time(outcome)):
-        return outcome
-    shutil.rmtree(outcome.folder.path, ignore_errors=True)  # its report would call the writes lost
-    return execute(resolve(longer), runs_root, progress, with_replay=False)
 
 
 def plan_with_enough_time(outcome: Outcome) -> Plan | None:
@@ -101,6 +111,33 @@ def with_wait(plan: Plan, wait_s: float) -> Plan:
     """Raises the settings that bound the wait. A plan that has neither gets a `patience`, which claims nothing."""
     stated = [name for name in ("patience", "recovery") if getattr(plan, name)]
     return plan.model_copy(update=dict.fromkeys(stated or ["patience"], wait_s))
+
+
+# Recoveries without load.
+
+
+def busy_plan(outcome: Outcome) -> Plan | None:
+    """Replays a simulation that has not shown a recovery under load. Returns the plan of that replay if it objects.
+
+    One run cannot answer both questions, because the writes after the last heal would hide what the fault has lost.
+    """
+    experiment, history = outcome.experiment, outcome.history
+    if not history or experiment.plan.cluster.name != "sim" or _objects(outcome):
+        return None
+    if all(claim.expect.negated for claim in experiment.claims) or not lacks_busy_recovery(experiment, history):
+        return None
+    busy = experiment.plan.model_copy(update={"recovery_check": "busy"})
+    with side_run(busy) as replay:
+        return busy if _objects(replay) else None
+
+
+def _objects(outcome: Outcome) -> bool:
+    """More load may hide a known limit, and an ideal decides no verdict."""
+    if outcome.problem or outcome.history is None or is_cut_off(outcome.history):
+        return True
+    limits = {claim.id for claim in outcome.experiment.claims if claim.expect.negated}
+    claims = (claim for claim in outcome.claims if claim.id not in limits and not claim.id.startswith(IDEAL))
+    return any(claim.verdict is Verdict.FAIL or claim.is_outage for claim in claims)
 
 
 # Rare errors.

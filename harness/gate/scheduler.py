@@ -270,6 +270,8 @@ def _job(started: StartedRun, settings: Settings) -> Job:
     accepted = [entry for standing in standings for entry in standing.known]
     keep = _Keeping(policy if settings.saves_runs else Keep.NONE, [case.name for case in cases], seen, accepted)
     job = Job(plan, expects, keep, _OBSERVERS.get(run.purpose), is_measuring=run.purpose.measures, tag=started)
+    # One run of a series is enough. The others often have load after their faults, or repeat the same script.
+    job = replace(job, needs_busy_recovery=run.purpose is Purpose.WRITTEN and run.seed == cases[0].plan.seed)
     if may_prove_fix:
         return replace(job, subjects=subjects)
     # Each loss that a baseline accepts would pay for a long wait.

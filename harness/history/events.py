@@ -68,8 +68,11 @@ PROBE_TIMEOUT_S = 5.0
 PROBES_MIN = 8
 """The number of failed attempts without which a kind of operation does not count as broken."""
 
-RecoveryCheck = Literal["brief", "usual", "long"]
-"""Which bad requests after the faults prolong a run: more than chance explains, also new ones, or any of very many."""
+RecoveryCheck = Literal["brief", "usual", "long", "busy"]
+"""Which bad requests after the faults prolong a run: more than chance explains, also new ones, or any of very many.
+
+`busy` is like `usual`, but the whole load follows the last heal at once, although its writes may hide a loss.
+"""
 
 CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""

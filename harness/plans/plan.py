@@ -248,6 +248,7 @@ class Plan(Strict):
     - `patience`: the time after the last heal for which the final reads are repeated while the system has not settled.
       Unlike `recovery`, it claims nothing about the service. By default, it is 90 s, or more for a slow target.
     - `recovery_check`: how far the load goes on after the faults for errors that are too few to rule out chance.
+      With `busy`, it goes on with its writes even if it has ended during a fault.
     - `served_min`: the share of operations that must succeed for a pass, of those that have no known reason to fail.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.

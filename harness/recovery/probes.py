@@ -2,7 +2,7 @@
 
 1. Before the load, `Baseline` counts the nodes that serve the workload's probe.
 2. After the last heal, the load goes on if it has ended in a shortfall, because an idle system may recover.
-   If it has ended during a fault, at first only its reads do.
+   If it has ended during a fault, at first only its reads do. Another run tries the writes (`batch.longer_runs`).
 3. After all other checks, `Counting` repeats the probe, and then the load goes on until it has no shortfall.
 
 The operations of the last step are markers, so no checker of data sees them. They come last, because a write could
@@ -123,6 +123,29 @@ def _claimed_bounds_s(experiment: Experiment) -> list[float]:
     return [duration_s(options.get("within", RECOVERY_S)) for options in own]
 
 
+def lacks_busy_recovery(experiment: Experiment, history: History) -> bool:
+    """Returns whether a system may have recovered only because the load ended before, or soon after, the last heal.
+
+    The latest calm period with enough requests stands in for that heal, if each family of faults has preceded it, and
+    it ended without a shortfall.
+    """
+    faults = recovery.injected_faults(history)
+    may_wait = (bound_s(experiment) or patience_s(experiment)) and experiment.load.has_clients
+    is_damaged = any(fault.has(Effect.DAMAGES) for fault in faults)
+    if not (faults and may_wait) or is_damaged or experiment.plan.recovery_check == "busy":
+        return False
+    load = RecordedLoad(history, experiment.workload)
+    if len(load.between(recovery.last_heal_ns(history), load_end_ns(history), limit=SAMPLE_MIN)) == SAMPLE_MIN:
+        return False
+    for calm in reversed(list(attempts.calm_periods(faults, load_end_ns(history)))):
+        sent = load.between(calm.start_ns, calm.end_ns, limit=SAMPLE_MAX)
+        sample = [request for request in sent if request.attempt.completed_ns < calm.end_ns][-SAMPLE_MIN:]
+        if len(sample) == SAMPLE_MIN:
+            earlier = {fault.family for fault in faults if fault.injected_at_ns < calm.start_ns}
+            return earlier != {fault.family for fault in faults} or any(load.shortfalls(sample))
+    return True
+
+
 class Probes:
     """Remembers the state of the workload during the load, and supplies the phases that measure recovery."""
 
@@ -192,7 +215,7 @@ class Probes:
         since_heal = load.between(healed_ns, None, limit=SAMPLE_MAX)
         collapses = recovery.collapses_until(load_end_ns(history), client_answers(history), faults)
         operations: Generator | None = self._resumed()
-        if any(collapse.is_last for collapse in collapses):
+        if self._experiment.plan.recovery_check == "busy" or any(collapse.is_last for collapse in collapses):
             fewest = SAMPLE_MIN
         elif len(since_heal) >= SAMPLE_MIN:
             fewest = 0
@@ -312,7 +335,7 @@ class Probes:
             keys = counting.probed_keys
         may_go_on = may_pass and allowed_s and not recovery.lasting_shortfalls(history)
         sample = await self._continue_load(load, log) if may_go_on else Sample()
-        assumptions = list(self._not_probed(history))
+        assumptions = list(self._not_compared(history))
         compared = recovery.Comparison(keys, len(prober.keys) if prober else 0, assumptions, list(sample))
         self._journal.mark(recovery.RECOVERY, compared._asdict())
 
@@ -331,8 +354,10 @@ class Probes:
         self._record(continuation)
         return continuation.sample()
 
-    def _not_probed(self, history: History) -> Iterator[str]:
-        """Says what only a probe could have compared."""
+    def _not_compared(self, history: History) -> Iterator[str]:
+        """Says what only a probe could have compared, or a second run, which a real cluster does not get."""
+        if self._experiment.plan.cluster.name != "sim" and lacks_busy_recovery(self._experiment, history):
+            yield "the system was not seen to recover under load, which `recovery_check: busy` would test"
         nodes = ["nodes"] if len(self.baseline.nodes) > 1 else []
         keys = ["keys"] if (self._experiment.workload.keys or 0) > 1 else []
         if not self.baseline.prober and fault_spans(history) and (nodes or keys):

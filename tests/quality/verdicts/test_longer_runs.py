@@ -1,17 +1,20 @@
-"""Thin evidence makes a longer run: for writes that may only be late, and for errors that may only be rare."""
+"""Thin evidence makes a longer run: for late writes, for rare errors, and for recoveries without load."""
 
 import json
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 import splitbrain
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.batch import longer_runs
 from splitbrain.harness.batch.judged_run import Job, execute
 from splitbrain.harness.batch.longer_runs import Pooled, Sampled
+from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.verdicts.comparison import Sample
 from tests.harness.cli.conftest import Splitbrain
@@ -95,6 +98,44 @@ BROKEN = ("RareError", "VeryRareError", "Slowdown", "SlowTail", "Throttle", "Sta
 @pytest.mark.parametrize("store", [*BROKEN, "LoadShedding", "Flaky", "WarmUp"])
 def test_the_default_search_gives_the_right_verdict(tmp_path: Path, store: str) -> None:
     assert search(tmp_path, store, "test")["verdict"] == ("fail" if store in BROKEN else "pass")
+
+
+def ending_in_a_fault(store: str, *kills_s: float) -> dict[str, Any]:
+    script = [{"at": at_s, "lasts": 0.5, "kill": {"targets": ["n1"]}} for at_s in kills_s]
+    load = {"workload": {"name": "read-write", "rate": 40, "keys": 3}, "time": kills_s[-1] + 0.4, "patience": 15}
+    target = {"name": f"{restarted_stores.__name__}:target", "store": store}
+    return {"target": target, "nodes": 3, "script": script, **load}
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("store", "kills_s", "side_runs", "verdict"),
+    [
+        pytest.param("StalledWrites", [2], 1, Verdict.INCONCLUSIVE, id="only the last fault"),
+        pytest.param("StalledWrites", [2, 5], 1, Verdict.INCONCLUSIVE, id="stalled since an earlier fault"),
+        pytest.param("Base", [2], 1, Verdict.PASS, id="correct"),
+        pytest.param("Base", [2, 5], 0, Verdict.PASS, id="recovered from an earlier fault"),
+    ],
+)
+def test_writes_must_recover_under_load(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, store: str, kills_s: list[float], side_runs: int, verdict: Verdict
+) -> None:
+    spy = Mock(wraps=longer_runs.side_run)
+    monkeypatch.setattr(longer_runs, "side_run", spy)
+    experiment = resolve(Plan.build(ending_in_a_fault(store, *kills_s) | {"seed": 1}))
+    outcome = longer_runs.execute_with_enough_time(experiment, tmp_path)
+    assert (outcome.verdict, spy.call_count) == (verdict, side_runs)
+    assert (outcome.experiment is experiment) is (verdict is Verdict.PASS)
+    assert ("write under load" in outcome.claims[0].why) is (verdict is not Verdict.PASS)
+    assert len(list(tmp_path.glob("*/*/verdict.json"))) == 1
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("store", "verdict"), [("StalledWrites", "inconclusive"), ("Base", "pass")])
+def test_a_gate_needs_a_recovery_under_load(tmp_path: Path, store: str, verdict: str) -> None:
+    claim = {"id": "data", "expect": "linearizable", "seeds": 1, **ending_in_a_fault(store, 2)}
+    (tmp_path / "claims.yaml").write_text(json.dumps({"claims": [claim]}))
+    assert Splitbrain(tmp_path).json("gate", "claims.yaml", "--jobs", "1")["verdict"] == verdict
 
 
 @pytest.fixture
