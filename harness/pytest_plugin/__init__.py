@@ -62,7 +62,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     if not file_path.name.lower().endswith(SUFFIXES):
         return None
-    from splitbrain.harness.pytest_plugin.claim_tests import ClaimsFile
+    from splitbrain.harness.pytest_plugin.claim_items import ClaimsFile
 
     return ClaimsFile.from_parent(parent, path=file_path)
 
