@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import resource
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
@@ -52,6 +53,12 @@ def in_subprocess(function: Callable[..., Any], *arguments: Any) -> Any:
     call = f"{module}.{function.__name__}(*json.loads(sys.argv[1]))"
     script = f"import json, sys, {module}; print(json.dumps({call}))"
     return json.loads(subprocess.check_output([sys.executable, "-c", script, json.dumps(arguments)]))
+
+
+def children_cpu_s() -> float:
+    """Returns the CPU time of all child processes that have ended."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 def resident_bytes(*, peak: bool = False) -> int:

@@ -7,7 +7,6 @@ The exit code is 1 if a system that is still broken is called fixed.
 
 import json
 import os
-import resource
 import shutil
 import subprocess
 import sys
@@ -15,7 +14,7 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.common import SPLITBRAIN, Parser, one_of
+from benchmarks.common import SPLITBRAIN, Parser, children_cpu_s, one_of
 
 SYSTEMS = Path(__file__).parent / "repairs"
 FIX, STILL_BROKEN = "fix", ("unrelated", "half")
@@ -45,11 +44,6 @@ def run_test(folder: Path, *options: str, reduces: bool = True) -> Answer:
         command, cwd=folder, env=variables, capture_output=True, text=True, timeout=COMMAND_S_MAX, check=False
     )
     return Answer(done.stdout, done.returncode, children_cpu_s() - began_s)
-
-
-def children_cpu_s() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
 
 
 def conclusion(answer: Answer) -> str:

@@ -1,4 +1,4 @@
-# Twenty claims about the bundled stores, sized for a pull request. benchmarks/gate.py times them.
+# Twenty claims about the bundled stores, sized for a pull request. benchmarks/interfaces.py times them.
 defaults: {time: 10s, settle: 3s, seeds: 3, nemeses: [{name: partition, interval: 2s}]}
 claims:
   - {id: raft-linearizable, target: raft, expect: linearizable, nemeses: [{name: partition, interval: 2s}, {name: kill, interval: 3s}]}

@@ -25,8 +25,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
-from benchmarks.gate import children_cpu_s
+from benchmarks.common import SPLITBRAIN, Parser, children_cpu_s, one_of, positive
 from benchmarks.losing.deployments import DEPLOYMENTS, installed
 from benchmarks.losing.figures import check_losses, check_refusals
 from benchmarks.losing.operations import history_of, refusals_s

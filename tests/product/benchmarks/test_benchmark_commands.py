@@ -42,7 +42,8 @@ SMOKE = [
     smoke("cost", r"idle, 4 nodes, 1 h: # s, nodes #%, # calls, pass, # MB"),
     smoke("first_minute", "02-quorum bad 1", "bugs: [01] of 1 found", marks=(needs("go", "cc"),)),
     smoke("fixes", "== 32-till-relay: # CPU s", "unrelated: fail", marks=(needs("patch"),)),
-    smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
+    smoke("interfaces runs", "small run python # s", "small run pytest # s", "small report pages # s"),
+    smoke("interfaces gates searches", "small gate pytest # s", "small verify splitbrain # s"),
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm
     smoke(
         "losses",
@@ -77,7 +78,6 @@ SMOKE = [
         marks=(needs("redis-server", "redis-cli"),),
     ),
     smoke("simulator", r"[1-9]\d* ok ops", "median #x real time"),
-    smoke("startup", "--help median # s", "--seed 1 median # s, slowest # s, CPU time # s"),
     smoke("streaming", "60,000 # # # # #", "11,000 append # # # #", "11,000 lock # # # #"),
     smoke(
         "transactions",
@@ -92,7 +92,9 @@ WITH_ADYA = smoke(
 
 
 @pytest.mark.system
-@pytest.mark.long(only=["first_minute", "fixes", "losses", "overload-cost", "races", "scenarios"])
+@pytest.mark.long(
+    only=["first_minute", "fixes", "interfaces-gates-searches", "losses", "overload-cost", "races", "scenarios"]
+)
 @pytest.mark.parametrize(("command", "lines"), [*SMOKE, WITH_ADYA])
 def test_a_benchmark_prints_its_figures_at_the_smallest_size(command: str, lines: tuple[str, ...]) -> None:
     name, *arguments = command.split()
