@@ -129,6 +129,32 @@ def claim_in_words(claim: str, target: str, workload: str) -> str:
     return words if name == claim else f"{words} (workload {workload})"
 
 
+_FAMILIES_IN_WORDS = {
+    "clock": "wrong clocks",
+    "corruption": "damaged files",
+    "dependency": "slow or broken connections",
+    "disk": "disk errors",
+    "kill": "kills",
+    "limits": "scarce resources",
+    "membership": "changes of membership",
+    "operator": "operator commands",
+    "packet": "lost or slow packets",
+    "partition": "partitions",
+    "pause": "pauses",
+    "power": "power losses",
+    "restart": "planned stops",
+    "surge": "surges of load",
+    "sweep": "lost or late messages",
+    "sweep-kill": "kills or stops during a request",
+    "sweep-pause": "stalls or pauses during a request",
+}
+
+
+def family_in_words(family: str) -> str:
+    """Returns a plural such as `wrong clocks`. A fault of another package keeps its own name."""
+    return _FAMILIES_IN_WORDS.get(family, family)
+
+
 def printed_checker_name(name: str) -> str:
     """Returns the printed form of a checker's name, or of a claim's ID that contains one, such as `not-lost_writes`."""
     if "_" not in name:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from functools import partial
 from typing import NamedTuple
 
-from splitbrain.harness.basics.plugins import claim_in_words, printed_checker_name
+from splitbrain.harness.basics.plugins import claim_in_words, family_in_words, printed_checker_name
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.campaign.isolation import system_of
 from splitbrain.harness.contracts.aimed_faults import Extent
@@ -38,32 +38,6 @@ from splitbrain.harness.verdicts.coverage import ServerErrors
 # Says what held, what was tried and what is untried, for the summary of `splitbrain test` and the campaign page.
 #
 # It reads the account of the current build, from which the page's tables are made too.
-
-_WORDS = {
-    "clock": "wrong clocks",
-    "corruption": "damaged files",
-    "dependency": "slow or broken connections",
-    "disk": "disk errors",
-    "kill": "kills",
-    "limits": "scarce resources",
-    "membership": "changes of membership",
-    "operator": "operator commands",
-    "packet": "lost or slow packets",
-    "partition": "partitions",
-    "pause": "pauses",
-    "power": "power losses",
-    "restart": "planned stops",
-    "surge": "surges of load",
-    "sweep": "lost or late messages",
-    "sweep-kill": "kills or stops during a request",
-    "sweep-pause": "stalls or pauses during a request",
-}
-
-
-def family_in_words(family: str) -> str:
-    """Returns a plural such as `wrong clocks`. A fault of another package keeps its own name."""
-    return _WORDS.get(family, family)
-
 
 NAMES_MAX = 4
 """The number of claims or roles that a line names."""
@@ -96,9 +70,7 @@ class Coverage(NamedTuple):
         with_fault = [experiment for experiment in experiments if experiment["family"]]
         judged = [experiment for experiment in with_fault if experiment["state"] != State.UNTRIED.value]
         untried_claims = _without(_claims(with_fault), _claims(judged))
-        untried_claims += _without(
-            (printed_checker_name(claim["claim"]) for claim in found["unchecked"]), untried_claims
-        )
+        unchecked = [printed_checker_name(claim["claim"]) for claim in found["unchecked"]]
         passed = (
             printed_checker_name(claim["claim"]) for claim in found["claims"] if claim["clean"] > claim["excused"]
         )
@@ -111,7 +83,7 @@ class Coverage(NamedTuple):
             fault["family"] for account in accounts for fault in account["impossible"] if fault["why"] == TOO_HARSH
         )
         return cls(
-            held=sorted(_without([*passed, *_claims(judged)], [*violated, *untried_claims])),
+            held=sorted(_without([*passed, *_claims(judged)], [*violated, *untried_claims, *unchecked])),
             untried_claims=_without(untried_claims, violated),
             failed=failed,
             tried=tried,
@@ -127,6 +99,7 @@ def narrowed(found: CampaignDocument, target: str) -> CampaignDocument:
         **found,
         "experiments": {target: found["experiments"][target]},
         "claims": [claim for claim in found["claims"] if claim["target"] == target],
+        "missing": [item for item in found.get("missing", ()) if item.get("target") == target],
         "unchecked": [claim for claim in found["unchecked"] if claim["target"] == target],
         "failures": [failure for failure in found["failures"] if failure["target"] == target],
         "situations": [row for row in found["situations"] if row["target"] == target],
@@ -146,14 +119,35 @@ def as_open(failure: CampaignFailure) -> str:
     return f"this build has violated {claim} {under} ({failure['anomaly']}, seed {failure['seed']})"
 
 
+def missing_by_target(found: CampaignDocument) -> dict[str, str]:
+    """Names the missing items of the checklist."""
+    missing = _named_as_missing(found)
+    if any("target" not in item for item in missing):
+        return {"": one_line((item["text"], item["role"]) for item in missing)}
+    targets = dict.fromkeys(item["target"] for item in missing)
+    return {target: _demands([item for item in missing if item["target"] == target]) for target in targets}
+
+
+def _named_as_missing(found: CampaignDocument) -> Sequence[EssentialDocument]:
+    """Returns the essentials, if any are missing. Their runs do most of the other items too."""
+    missing = found.get("missing", ())
+    return [item for item in missing if "target" not in item] or missing
+
+
+def _demands(missing: Sequence[EssentialDocument]) -> str:
+    claims = [item["text"] for item in missing if "claim" in item]
+    faults = [item for item in missing if "claim" not in item]
+    named = [item for item in faults if item["family"]] or faults
+    parts = [", ".join(item["text"] for item in named), f"a pass of {listed(claims)}" if claims else ""]
+    return "; ".join(filter(None, parts))
+
+
 def coverage_rows(found: CampaignDocument) -> Iterator[tuple[str, str]]:
     """Yields a label and a text for each line. A line without a label continues the previous one."""
     coverage, essentials = Coverage.of(found), found.get("essentials", ())
     done = [essential for essential in essentials if essential["is_done"] and "claim" not in essential]
     done = [essential for essential in done if essential["family"] not in coverage.failed]
-    missing = [essential for essential in essentials if not essential["is_done"]]
-    if missing:
-        yield "missing", one_line((essential["text"], essential["role"]) for essential in missing)
+    missing = _named_as_missing(found)
     if coverage.held:
         yield "passed", _claims_in_words(found, coverage.held, _faultless_claims(found) if coverage.tried else ())
     if done or found["experiments"]:  # an interrupt may come before the account is begun

@@ -5,11 +5,10 @@
 record, and `tables_by_target` puts it in words for the terminal, the page and the write-up.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from random import Random
 from typing import NamedTuple
 
 from splitbrain.harness.basics.randomness import Streams
@@ -41,8 +40,9 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.targets import ISOLATION, defining_option
 from splitbrain.harness.search import overload
 from splitbrain.harness.search.candidates import claimed_families
-from splitbrain.harness.search.chooser import required_claims
+from splitbrain.harness.search.demands import required_claims
 from splitbrain.harness.search.drafts import Draft, drafts
+from splitbrain.harness.search.goals import Errand, Row, Seeds, Table
 from splitbrain.harness.search.ideals import Standards
 from splitbrain.harness.search.plans import plan_of, with_reused_disks
 from splitbrain.harness.search.profile import Profile
@@ -70,11 +70,10 @@ _SEARCH_RUNS = 8
 
 @dataclass
 class Level:
-    """One level of one target. `name` is the target in the record, and `runs` counts the runs that were begun."""
+    """One level of one target. `name` is the target in the record."""
 
     name: str
     space: SearchSpace
-    runs: int = 0
 
     @property
     def workload(self) -> str:
@@ -101,7 +100,7 @@ class Level:
         A replicated database has only the first. Its runs are dear, and a short campaign must reach its failovers.
         """
         is_replicated = self.space.system is not None and len(self.space.system.serving) > 1
-        return 1 if is_replicated else len(self.loads) + 1
+        return 1 if is_replicated else len(self.loads) + bool(self.families)
 
     @property
     def families(self) -> list[str]:
@@ -116,19 +115,15 @@ class Survey:
 
     Attributes:
         rows: The levels of each target that has a table.
-        profiles: The profile of each target, once it is measured.
     """
 
     def __init__(self, menus: Sequence[SearchSpace], earlier: Sequence[Run] = ()) -> None:
         self.rows: dict[str, Sequence[str]] = {}
-        self.profiles: Mapping[str, Profile] = {}
         self._levels: list[Level] = []
+        self._targets = len(menus)
+        self._earlier = earlier
         for space in menus:
             self._add(space)
-        for level in self._levels:
-            level.runs = sum(run.target == level.name and run.schedule == SURVEY_SCHEDULE for run in earlier)
-        # One more than a multiple of the number of targets, so that no target always loses its turn in the search.
-        self._stride = len(menus) * max(_SEARCH_RUNS // max(len(self._levels), 1), 2) + 1
 
     def _add(self, space: SearchSpace) -> None:
         target, name = make("targets", space.target), space.target.name
@@ -150,57 +145,44 @@ class Survey:
         levels = (level for level in self._levels if level.space.target.name == tour.target != level.name)
         return {level.name: Tour(level.space, level.workload, tour.families) for level in levels}
 
-    def __bool__(self) -> bool:
-        """Whether any of the campaign's runs are the survey's."""
-        return bool(self._levels)
-
     def claims(self) -> list[ClaimKey]:
         """Returns the claims of the levels, without which the campaign does not pass."""
         return [(level.name, *claim[1:]) for level in self._levels for claim in required_claims([level.space])]
 
-    def without_faults(self) -> Iterator[Level]:
-        """Yields the levels that are yet to have each load without faults. The caller must count each run."""
-        while waiting := [level for level in self._levels if level.runs < min(len(level.loads), level.opening_runs)]:
-            yield min(waiting, key=lambda level: level.runs)
+    def table(self, profiles: Mapping[str, Profile], seeds: Seeds) -> Table:
+        """Returns the goal that fills the table."""
 
-    def with_faults(self) -> Iterator[Level]:
-        """Yields the levels that are yet to have their first run with faults."""
-        return (
-            level for level in self._levels if len(level.loads) == level.runs < level.opening_runs and level.families
-        )
+        def row(level: Level) -> Row:
+            profile = profiles.get(level.space.target.name) or Profile()
 
-    def due(self, seed: int) -> Level | None:
-        """Returns the level that takes a seed from the search, if any."""
-        is_due = self._levels and seed % self._stride == 0
-        return min(self._levels, key=lambda level: level.runs) if is_due else None
+            def errand(turn: int) -> Errand:
+                plan = with_reused_disks(level.space, profile, _plan(level, profile, turn, seeds.next))
+                return Errand(plan, SURVEY_SCHEDULE, level.name, takes_seed=True)
 
-    def plan(self, level: Level, seed: int) -> Plan:
-        """Returns the next plan of a level. After the first runs, it has each fault in turn, and then none."""
-        random = Streams(seed).stream(SURVEY_SCHEDULE)
-        loads = level.loads
-        if level.runs < len(loads):
-            return self._reusing(level, _without_faults(level, loads[level.runs], seed))
-        turns = [*level.families, None]
-        family, options = turns[(level.runs - len(loads)) % len(turns)], random.choice(loads)
-        plan = self._with_fault(level, family, options, seed, random) if family else None
-        return self._reusing(level, plan or _without_faults(level, options, seed))
+            runs = sum(run.target == level.name and run.schedule == SURVEY_SCHEDULE for run in self._earlier)
+            return Row(errand, runs, level.opening_runs)
 
-    def _profile(self, level: Level) -> Profile:
-        return self.profiles.get(level.space.target.name) or Profile()
+        # One more than a multiple of the number of targets, so that no target always loses its turn in the search.
+        stride = self._targets * max(_SEARCH_RUNS // max(len(self._levels), 1), 2) + 1
+        return Table(list(map(row, self._levels)), seeds, 1 / stride, 1 / stride)
 
-    def _reusing(self, level: Level, plan: Plan) -> Plan:
-        return with_reused_disks(level.space, self._profile(level), plan)
 
-    def _with_fault(
-        self, level: Level, family: str, load: Mapping[str, object], seed: int, random: Random
-    ) -> Plan | None:
-        schedule = RandomSchedule(SURVEY_SCHEDULE, [[fault(family)]], load=_LOAD, conditions=_CONDITIONS)
-        draft = max(drafts(level.space, schedule, random), key=lambda draft: len(draft.checked), default=None)
-        if draft is None:
-            return None
-        profile = self._profile(level).model_copy(update={"large_values": (), "padded_values": ()})
-        plan = plan_of(level.space, profile, draft, seed, depth=1)
-        return _contended(level, plan, load, plan.workload.options["rate"])
+def _plan(level: Level, profile: Profile, turn: int, seed: int) -> Plan:
+    """Returns a level's run number `turn`. After the first runs, it has each fault in turn, and then none."""
+    random, loads = Streams(seed).stream(SURVEY_SCHEDULE), level.loads
+    if turn < len(loads):
+        return _without_faults(level, loads[turn], seed)
+    families = [*level.families, None]
+    family, load = families[(turn - len(loads)) % len(families)], random.choice(loads)
+    schedule = (
+        RandomSchedule(SURVEY_SCHEDULE, [[fault(family)]], load=_LOAD, conditions=_CONDITIONS) if family else None
+    )
+    drafted = drafts(level.space, schedule, random) if schedule else []
+    if not drafted:
+        return _without_faults(level, load, seed)
+    small_values = profile.model_copy(update={"large_values": (), "padded_values": ()})
+    plan = plan_of(level.space, small_values, max(drafted, key=lambda draft: len(draft.checked)), seed, depth=1)
+    return _contended(level, plan, load, plan.workload.options["rate"])
 
 
 def _workload(space: SearchSpace) -> str | None:

@@ -23,7 +23,7 @@ from splitbrain.harness.batch.failure_identity import (
     is_general_outage,
 )
 from splitbrain.harness.batch.judged_run import Job, Keep
-from splitbrain.harness.campaign import obstacles
+from splitbrain.harness.campaign import mistakes
 from splitbrain.harness.campaign.isolation import system_of
 from splitbrain.harness.campaign.situations import weight_of_loss, weight_of_refusals
 from splitbrain.harness.contracts.target import tell_once
@@ -40,7 +40,7 @@ from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.search import load_traits
 from splitbrain.harness.search.effects import Aims, Effects
 from splitbrain.harness.search.experiments import USUAL_LOAD, Attempt
-from splitbrain.harness.search.measuring import Intent
+from splitbrain.harness.search.goals import MEASURING, Errand
 from splitbrain.harness.search.record import Record, Recorder
 from splitbrain.harness.search.recorded_run import Failure, Run
 from splitbrain.harness.search.situations import Observation
@@ -170,9 +170,6 @@ def _as_one_outage(sightings: Sequence[Violation]) -> Sequence[Violation]:
 
 # Records the runs of one invocation as they end, and keeps what they mean for the further ones.
 
-MEASURING = "measuring"
-"""What the record calls the schedule of a measuring run, and the variant of its faults."""
-
 
 class RunLog:
     """The runs of the invocation that the record ends with.
@@ -198,11 +195,27 @@ class RunLog:
         self.has_violation = False
         self.has_mistake = False
 
-    def run_of(self, plan: Plan, found: JudgedRun, name: str = "", schedule: str = "") -> Run:
-        """Returns the entry of a finished run. It has only the assertions and logged errors that are new."""
+    def run_of(self, errand: Errand, job: Job, found: JudgedRun) -> Run:
+        """Returns the entry of a finished run. A measuring run has made experiments only if it had an intent."""
+        effects, intent = effects_of(found), errand.intent
+        run = self._observed(job.plan, found, errand.target, errand.schedule)
+        if errand.takes_seed:
+            return run
+        run = replace(run, is_measuring=True)
+        if job.expects:
+            run = without_verdicts(run, job.plan, found)
+        if intent:
+            return intent.recorded(run, effects)
+        if run.failures:
+            aims = Aims(() if run.nemeses else (USUAL_LOAD,), default=MEASURING)
+            return replace(run, attempt=Attempt.of(0, (), aims.counted(effects)))
+        return run
+
+    def _observed(self, plan: Plan, found: JudgedRun, name: str, schedule: str) -> Run:
+        """The entry has only the assertions and logged errors that are new."""
         effects = effects_of(found)
         run = summary(plan, found, self._runs_root, name)
-        run = obstacles.with_place(run)
+        run = mistakes.with_place(run)
         if run.target in self.with_situations:
             run = replace(run, **effects.costs._asdict())
         return replace(
@@ -220,22 +233,6 @@ class RunLog:
             ratios=effects.ratios,
         )
 
-    def measuring_run_of(
-        self, job: Job, found: JudgedRun, schedule: str, intent: Intent | None = None, name: str = ""
-    ) -> Run:
-        """Like `run_of`, for a run that uses up no seed. With an `intent`, it has made experiments."""
-        effects = effects_of(found)
-        run = replace(self.run_of(job.plan, found, name, schedule), is_measuring=True)
-        if job.expects:
-            run = without_verdicts(run, job.plan, found)
-        if intent:
-            attempt = Attempt.of(0, intent.claims, intent.aims.counted(effects), effects.rare)
-            return replace(run, schedule=intent.schedule, attempt=attempt)
-        if run.failures:
-            aims = Aims(() if run.nemeses else (USUAL_LOAD,), default=MEASURING)
-            return replace(run, attempt=Attempt.of(0, (), aims.counted(effects)))
-        return run
-
     def add(self, run: Run, plan: Plan, found: JudgedRun) -> None:
         """Appends a run, and the files that it was the first to read. Raises `RecordingError`."""
         entry = run.to_json()
@@ -246,7 +243,7 @@ class RunLog:
         self.ended.append(run)
         self.proven = proven_by([run], self._runs_root, self.proven)
         self.has_violation |= bool(run.failures)
-        self.has_mistake |= bool(obstacles.mistake_in(run))
+        self.has_mistake |= bool(mistakes.mistake_in(run))
 
 
 def effects_of(found: JudgedRun) -> Effects:

@@ -26,9 +26,10 @@ from splitbrain.harness.campaign.coverage import (
     untried_faults,
     with_own_options,
 )
-from splitbrain.harness.campaign.essentials.evidence import are_essentials_done, counted_runs, essential_documents
+from splitbrain.harness.campaign.essentials import standing
+from splitbrain.harness.campaign.essentials.standing import counted_runs
 from splitbrain.harness.campaign.isolation import isolation_table, system_of
-from splitbrain.harness.campaign.obstacles import first_mistake, undisturbed, uninjected
+from splitbrain.harness.campaign.mistakes import first_mistake
 from splitbrain.harness.campaign.recording import latest_changes, log_notes, never_hit, record_of_build
 from splitbrain.harness.contracts.workload import FORMER_NAMES
 from splitbrain.harness.documents.campaign import (
@@ -43,12 +44,11 @@ from splitbrain.harness.documents.campaign import (
     OverloadSummary,
     Symptom,
 )
-from splitbrain.harness.history.events import CRASH, DEFAULT_CLAIMS, FAILED_RESTART, NO_CRASH, NO_RECOVERY
+from splitbrain.harness.history.events import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
 from splitbrain.harness.history.faults import Effect, installed_description
 from splitbrain.harness.impact.overload import AMPLIFIED, Ratio
-from splitbrain.harness.search.chooser import unchecked
 from splitbrain.harness.search.overload import TippingPoint
-from splitbrain.harness.search.record import FORMAT, ClaimKey, Record
+from splitbrain.harness.search.record import FORMAT, Record
 from splitbrain.harness.search.recorded_run import Failure, Run, without_repeats
 from splitbrain.harness.verdicts.rule import RunResult, Tally
 
@@ -99,6 +99,8 @@ def _depends_on_timing(run: Run) -> bool:
 
 PROBLEMS_MAX = 20
 _RUNS_LISTED = 12
+
+_NO_EFFECT = "it took effect in no run that was judged"
 
 _KINDS = {
     "damaged files": (Effect.DAMAGES,),
@@ -368,7 +370,8 @@ def document(
     broken = [run for run in here if run.problem]
     build = record_of_build(record, call)
     searched_in_build = [run for run in build.runs if not run.is_measuring]
-    left = unchecked_in(record, call)
+    left = standing.missing(record, call)
+    demanded = [item for item in left if item.target]
     worst = verdict_of(record, call)
     distinct = findings(record.runs)
     counted = set(map(id, build.runs))
@@ -407,9 +410,16 @@ def document(
         },
         "failures": found,
         "claims": [promise.to_json() for promise in promises(without_repeats(build.runs), call)],
-        "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
-        "uninjected": uninjected(build, call),
-        "undisturbed": undisturbed(build, call),
+        "missing": [standing.document(item, is_done=False) for item in left],
+        "unchecked": [
+            {"target": one.target, "workload": one.workload, "claim": one.claim} for one in demanded if one.claim
+        ],
+        "uninjected": [
+            {"target": one.target, "family": one.family, "why": one.obstacle or _NO_EFFECT}
+            for one in demanded
+            if one.family
+        ],
+        "undisturbed": [one.target for one in demanded if not (one.claim or one.family)],
         "unproven": [
             {"target": run.target, "seed": run.seed, "why": why, "run": folder}
             for run, why, folder in _doubts(record, call)[:PROBLEMS_MAX]
@@ -435,7 +445,9 @@ def document(
         "unexplored": surprises.unexplored(build),
     }
     if record.is_test(call):
-        answer["essentials"] = essential_documents(record, call)
+        answer["essentials"] = [
+            standing.document(one, is_done=one not in left) for one in record.calls[call].essentials
+        ]
     if changes := latest_changes(record, call):
         answer["changes"] = changes
     if mistake := first_mistake(here):
@@ -460,17 +472,17 @@ def verdict_of(record: Record, call: int) -> Verdict:
     if surprises.fails_strictly(record_of_build(record, call)):
         return Verdict.FAIL
     worst = _verdict_of_campaign(record, call)
-    if worst is Verdict.PASS and (any(doubtful_runs(record, call)) or not are_essentials_done(record, call)):
+    if worst is Verdict.PASS and any(doubtful_runs(record, call)):
         worst = Verdict.INCONCLUSIVE
     return Verdict.worst([worst, _stopped(record, call) or worst])
 
 
 def _verdict_of_campaign(record: Record, call: int) -> Verdict:
+    """A pass needs the whole checklist, a claim that has passed in this invocation, and no unproven run."""
     here = [run for run in record.runs if run.call == call]
-    build = record_of_build(record, call)
-    left = [*unchecked_in(build, call), *uninjected(build, call), *undisturbed(build, call)]
-    left += filter(None, [first_mistake(here), *earlier_outages(record, call)])
-    return verdict(here, call, left, record.calls[call].claims if call < len(record.calls) else ())
+    has_pass = any(promise.verdict is Verdict.PASS for promise in promises(here, call))
+    has_gap = standing.missing(record, call) or _unproven(here) or first_mistake(here) or earlier_outages(record, call)
+    return Tally.of(run for run in here if run.is_evidence).verdict(is_enough=has_pass and not has_gap)
 
 
 def _stopped(record: Record, call: int) -> Verdict | None:
@@ -497,31 +509,6 @@ def _doubts(record: Record, call: int) -> list[tuple[Run, str, str]]:
     ]
 
 
-def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
-    """Returns the claims that were still unchecked at the end of one invocation of the command."""
-    required = record.calls[call].claims if call < len(record.calls) else ()
-    return unchecked(required, record_of_build(record, call).runs, call)
-
-
-def verdict(
-    here: Sequence[Run], call: int, left: Sequence[object] = (), required: Collection[ClaimKey] = ()
-) -> Verdict:
-    """Returns the overall verdict for the runs of one invocation of the command.
-
-    A pass needs a pass of every claim, no unproven run, and nothing in `left`, such as an unchecked claim. If only
-    some claims are `required`, the others may stay undecided.
-    """
-    needed = {(target, claim) for target, _, claim in required}
-    telling = [run for run in here if not run.is_in_vain]
-    claims = Verdict.worst(
-        promise.verdict
-        for promise in promises(telling, call)
-        if promise.verdict is not Verdict.INCONCLUSIVE or not needed or (promise.target, promise.claim) in needed
-    )
-    tally = Tally.of(run for run in here if run.is_evidence)
-    return tally.verdict(is_enough=claims is Verdict.PASS and not left and not _unproven(here))
-
-
 def _unproven(runs: Sequence[Run]) -> list[Run]:
     """Returns the runs that ended in an outage, and those with a kind of fault that took effect in no decided run."""
     tested = _decided_faults(runs)
@@ -546,14 +533,7 @@ def _searched(runs: Sequence[Run]) -> list[Run]:
 
 def _decided_faults(runs: Sequence[Run]) -> set[tuple[str, str]]:
     """Returns each system with the kinds of fault that took effect in one of its decided runs."""
-    searched = _searched(runs)
-    decided = [run for run in searched if run.verdict in (Verdict.PASS, Verdict.FAIL) or _has_passed_a_claim(run)]
-    return {(system_of(run), family) for run in decided for family in run.applied}
-
-
-def _has_passed_a_claim(run: Run) -> bool:
-    """A default claim does not count, because it may hold in a system that serves nothing."""
-    return any(verdict is Verdict.PASS for claim, verdict in run.verdicts.items() if claim not in DEFAULT_CLAIMS)
+    return {(system_of(run), family) for run in _searched(runs) if run.is_decided for family in run.applied}
 
 
 def _verdicts(runs: Sequence[Run]) -> dict[VerdictName, int]:

@@ -4,12 +4,13 @@
 import logging
 import math
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import repeat
 from pathlib import Path
-from typing import Protocol, cast
+from typing import cast
 
 from splitbrain.harness.basics.errors import HarnessError, UsageError, explaining
 from splitbrain.harness.basics.process import Cost
@@ -20,27 +21,21 @@ from splitbrain.harness.batch.judged_run import Job, Keep, Observe
 from splitbrain.harness.batch.longer_runs import Pooled
 from splitbrain.harness.batch.pool import Pool, WorkerPool, local_processors
 from splitbrain.harness.batch.runner import Runner
-from splitbrain.harness.campaign.isolation import SURVEY_SCHEDULE, Level, Survey, system_of
-from splitbrain.harness.campaign.recording import MEASURING, KeepProofs, RunLog, effects_of, record_of_build, study
-from splitbrain.harness.campaign.results import LAST_FAILURE, findings, undecided_faults
-from splitbrain.harness.campaign.surprises import prospects_of
-from splitbrain.harness.documents.campaign_record import ProspectsEntry
+from splitbrain.harness.campaign.recording import KeepProofs, RunLog, effects_of, study
+from splitbrain.harness.campaign.results import LAST_FAILURE, findings
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Findings
 from splitbrain.harness.failures.findings import Follow, budget_cpu_s, inherit, record_messages, reduce_finding
 from splitbrain.harness.plans.plan import Plan
-from splitbrain.harness.search import survey as situation_survey
 from splitbrain.harness.search.costs import cost_s, overrun_s
-from splitbrain.harness.search.effects import Effects, EffectsObserver
-from splitbrain.harness.search.excursions import Excursion, Explorer
+from splitbrain.harness.search.effects import EffectsObserver
+from splitbrain.harness.search.goals import MEASURING, Errand, Errands, Goal
 from splitbrain.harness.search.ideals import is_unclaimed
-from splitbrain.harness.search.measuring import Intent
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import Record, Recorder
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import with_deadline
 from splitbrain.harness.search.space import SearchSpace
-from splitbrain.harness.search.survey import SituationSurvey, Tour
 from splitbrain.harness.verdicts.crashes import NEVER_STARTED, blame_for_error
 
 _log = logging.getLogger("splitbrain")
@@ -51,9 +46,6 @@ ERRORS_MAX = 5
 _FAILED_STARTS_MAX = 2
 """The same for a system that has started in no run. Each such run may wait for the whole `ready_timeout`."""
 
-_REPLACEMENTS_MAX = 3
-"""The number of runs by which a campaign may exceed its number of seeds. More would hardly meet a fault that works."""
-
 _ONE_RUN = Cost(wall_s=600, cpu_s=600)
 """The overtime for the one run that an invocation must finish. It only guards against a run that never ends."""
 
@@ -62,22 +54,6 @@ Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
 
 _Ended = tuple[Job, JudgedRun]
-
-
-class Choice(Protocol):
-    """A strategy for choosing the plans of a campaign."""
-
-    def needs(self, seed: int) -> int:
-        """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
-        ...
-
-    def plan(self, seed: int, families: Collection[str] = ()) -> Plan:
-        """Returns the plan for a seed, if possible with one of the fault `families`. Seeds must not decrease."""
-        ...
-
-    def accounted(self, run: Run, effects: Effects) -> Run:
-        """Notes that a run has ended, and returns it with its schedule and its experiments."""
-        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,10 +120,8 @@ class Invocation:
 
     def __init__(self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, runner: Runner) -> None:
         self._menus = menus
-        self._settings = settings
+        self.settings = settings
         self._runner = runner
-        self._recorder = recorder
-        self._explorers: dict[str, Explorer] = {}
         self._run_log = RunLog(recorder, settings.runs_root)
         self.ended = self._run_log.ended
         self.to_replay: list[Run] = []
@@ -160,8 +134,6 @@ class Invocation:
             self.budget.made_up_s_max = settings.overtime_s
         self.unrecorded = 0
         """The number of measuring runs that ended, but are not in the record."""
-        self.runs_left = settings.runs_max
-        self._replacements_left = _REPLACEMENTS_MAX
         self._errors = 0
         self._pooled = defaultdict[str, Pooled](Pooled)
         self._overtime_s = settings.overtime_s
@@ -178,38 +150,49 @@ class Invocation:
         self._allow_overtime()
 
     def _allow_overtime(self) -> None:
-        needs_run = self._settings.finishes_one_run and not any(run.searches for run in self.ended)
+        needs_run = self.settings.finishes_one_run and not any(run.searches for run in self.ended)
         self.budget.overtime = _ONE_RUN if needs_run else Cost(wall_s=self._overtime_s)
 
     @property
     def _is_stopped(self) -> bool:
-        return self.has_mistake or (self._settings.stop_on_violation and self._run_log.has_violation)
+        return self.has_mistake or (self.settings.stop_on_violation and self._run_log.has_violation)
 
     @property
     def _is_over(self) -> bool:
         """Whether a budget is used up, or the campaign has stopped at a violation or a mistake."""
         return self._is_stopped or self.budget.is_spent
 
-    def measure[Seen](
-        self, plans: Sequence[Plan], observe: Observe[Seen] | None, intents: Sequence[Intent | None] = ()
-    ) -> list[Seen | None]:
-        """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end.
+    def pursue(self, *goals: Goal, observe: Observe | None = None, settings: Settings | None = None) -> None:
+        """Executes the runs that some goals want, until none wants one that fits. Earlier goals have precedence."""
+        for goal, errand, job, found in self._runs_for(goals, observe, settings or self.settings):
+            self._record(goal.end(errand, self._run_log.run_of(errand, job, found), effects_of(found)), job, found)
 
-        The run of a plan that has one of `intents` makes experiments, like a run of the search.
-        """
-        seen: list[Seen | None] = [None] * len(plans)
-        for job, found in self._each(plans, observe, self._settings):
-            intent = intents[job.tag] if intents else None
-            self._record(self._run_log.measuring_run_of(job, found, MEASURING, intent), job, found)
-            seen[job.tag] = _seen_by(observe, found)
-        return seen
+    def _runs_for(
+        self, goals: Sequence[Goal], observe: Observe | None, settings: Settings
+    ) -> Iterator[tuple[Goal, Errand, Job, JudgedRun]]:
+        def next_job() -> Job | None:
+            running = [job.tag[1] for job in self._runner.running]
+            for goal in goals:
+                for errand in goal.due(running):
+                    if job := self._admitted(errand, settings, observe):
+                        goal.begin(errand)
+                        return replace(job, tag=(goal, errand))
+            return None
 
-    def measure_for(self, schedule: str, plans: Sequence[Plan]) -> None:
-        """Executes plans that use up no seed, and records their runs under the name of a schedule."""
-        # An earlier failure keeps the size of its values, since a pass with another size would not show a fix.
-        settings = replace(self._settings, value_size=0) if schedule == LAST_FAILURE else self._settings
-        for job, found in self._each(plans, None, settings):
-            self._record(self._run_log.measuring_run_of(job, found, schedule), job, found)
+        jobs = (None if self._is_over else next_job() for _ in repeat(None))  # None ends them once no run is left
+        for job, found in self._results(jobs):
+            goal, errand = job.tag
+            yield goal, errand, job, found
+
+    def measure[Seen](self, errands: Sequence[Errand], observe: Observe[Seen] | None = None) -> list[Seen | None]:
+        """Executes known runs. Returns what `observe` saw of each, or None if the run did not end."""
+        self.pursue(goal := Errands(errands), observe=observe)
+        return [cast("Seen | None", goal.seen.get(errand)) for errand in errands]
+
+    def repeat_failures(self, plans: Sequence[Plan]) -> None:
+        """An earlier failure keeps the size of its values, since a pass with another size would not show a fix."""
+        errands = Errands(Errand(plan, LAST_FAILURE) for plan in plans)
+        self.pursue(errands, settings=replace(self.settings, value_size=0))
 
     def try_out[Seen](
         self, plans: Sequence[Plan], observe: Observe[Seen], rejected: Seen | None = None
@@ -218,26 +201,27 @@ class Invocation:
 
         `rejected` stands for a run that ends with a usage error, as when the client cannot read the replies.
         """
-        seen: list[Seen | None] = [None] * len(plans)
-        for job, found in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
+        seen: dict[Errand, Seen | None] = dict.fromkeys(map(Errand, plans))
+        settings = replace(self.settings, keeping=Keep.NONE, recovery_s=0)
+        for _, errand, _, found in self._runs_for([Errands(seen)], observe, settings):
             self.unrecorded += 1
-            seen[job.tag] = rejected if isinstance(found.error, UsageError) else _seen_by(observe, found)
-        return seen
+            seen[errand] = rejected if isinstance(found.error, UsageError) else _seen_by(observe, found)
+        return list(seen.values())
 
     def execute[Seen](
         self, plan: Plan, observe: Observe[Seen], accounted: Callable[[Run], Run] | None = None
     ) -> Seen | None:
         """Executes one plan as it is. Returns what `observe` saw, or None if the run did not end.
 
-        With `accounted`, which adds its experiments, the run counts like one of `search`. Otherwise, only an error is
+        With `accounted`, which adds its experiments, the run counts like one of the search. Otherwise, only an error is
         recorded.
         """
-        settings = replace(self._settings, recovery_s=0, keeping=self._settings.keeping if accounted else Keep.NONE)
-        seen = None
-        for job, found in self._results(iter([self._admitted(plan, settings, observe, expects=plan.expect)])):
-            run, seen = self._run_log.run_of(job.plan, found), _seen_by(observe, found)
+        settings = replace(self.settings, recovery_s=0, keeping=self.settings.keeping if accounted else Keep.NONE)
+        seen, errand = None, Errand(plan, schedule="", takes_seed=True, may_fill_table=False)
+        admitted = self._admitted(errand, settings, observe)
+        for job, found in self._results(iter([admitted and replace(admitted, expects=plan.expect)])):
+            run, seen = self._run_log.run_of(errand, job, found), _seen_by(observe, found)
             if accounted:
-                self.runs_left -= 1
                 self._record(accounted(run), job, found)
             elif run.verdict is Verdict.ERROR:
                 self._record(replace(run, is_measuring=True, schedule=MEASURING), job, found)
@@ -245,181 +229,17 @@ class Invocation:
                 self.unrecorded += 1
         return seen
 
-    def _each(self, plans: Sequence[Plan], observe: Observe | None, settings: Settings) -> Iterator[_Ended]:
-        """Executes measuring runs. The tag of each job is the index of its plan."""
-        waiting = dict(enumerate(plans))
-
-        def jobs() -> Iterator[Job | None]:
-            """Yields the first plan that fits. The others may still fit once the runs in progress have ended."""
-            while waiting:
-                offers = (self._measuring(plan, settings, observe, place) for place, plan in waiting.items())
-                if job := next(filter(None, offers), None):
-                    del waiting[job.tag]
-                yield job
-
-        return self._results(jobs())
-
-    def test_excuses(self, tours: Sequence[Tour], isolation: Survey, first_seed: int) -> None:
-        """Executes a run for each excuse of a vendor. The other excursions then come between the runs with seeds."""
-        record = record_of_build(self._recorder.read())
-        earlier = [run for run in record.runs if run.call < len(record.calls) - 1]
-        excursions = []
-        for tour in tours:
-            prospects: ProspectsEntry = {"excuses": [], "gaps": {}}
-            recorded = prospects_of(record).get(tour.target, prospects)
-            if tour.space.is_database:
-                profile = Profile(first_seed=first_seed)
-                self._explorers[tour.target] = explorer = Explorer(tour, isolation.other_levels(tour), profile, earlier)
-                excursions += explorer.first_runs()
-                prospects = explorer.to_json()
-            if self._settings.is_strict:
-                prospects = {**prospects, "is_strict": True}
-            if prospects != recorded:
-                self._recorder.append({"profile": {"target": tour.target, "prospects": prospects}})
-        self._make(excursions)
-
-    def _make(self, excursions: Sequence[Excursion]) -> None:
-        def jobs() -> Iterator[Job | None]:
-            for excursion in excursions:
-                while not (job := self._of_excursion(excursion)) and self._runner.running:
-                    yield None
-                yield from filter(None, [job])
-
-        for job, found in self._results(jobs()):
-            self._record_tagged(job, found)
-
-    def _due_excursion(self) -> Job | None:
-        """Returns one at a time, because its share of the time is known only when it has ended."""
-        is_away = any(isinstance(job.tag, Excursion) for job in self._runner.running)
-        for target, explorer in () if is_away else self._explorers.items():
-            explorer.profile = self.profiles.get(target) or explorer.profile
-            for excursion in explorer.due([run for run in self.ended if system_of(run) == target]):
-                if job := self._of_excursion(excursion):
-                    explorer.begin(excursion)
-                    return job
-        return None
-
-    def _of_excursion(self, excursion: Excursion) -> Job | None:
-        plan, is_situation = excursion.plan, excursion.schedule == situation_survey.SCHEDULE
-        job = self._admitted(plan, self._settings, is_measuring=True, may_fill_table=is_situation)
-        return job and replace(job, tag=excursion)
-
-    def _record_tagged(self, job: Job, found: JudgedRun) -> None:
-        """Records the run of an excursion or of an isolation level."""
-        if isinstance(job.tag, Excursion):
-            run = self._run_log.measuring_run_of(job, found, job.tag.schedule, name=job.tag.target)
-        else:
-            run = self._run_log.run_of(job.plan, found, job.tag.name, SURVEY_SCHEDULE)
-        self._record(run, job, found)
-
-    def survey(self, seeds: Iterator[int], survey: Survey, levels: Iterator[Level]) -> None:
-        """Executes the next plan of each level, with a seed of its own."""
-
-        def jobs() -> Iterator[Job | None]:
-            for level in levels:
-                if self.runs_left < 1 or self._is_over:
-                    return
-                yield from filter(None, [self._due_excursion()])
-                seed = next(seeds)
-                while not (job := self._of_level(survey, level, seed)):
-                    yield None
-                self.runs_left -= 1
-                yield job
-
-        for job, found in self._results(jobs()):
-            self._record_tagged(job, found)
-
-    def search(
-        self,
-        seeds: Iterator[int],
-        choice: Choice,
-        survey: Survey | None = None,
-        situations: SituationSurvey | None = None,
-    ) -> None:
-        """Executes the plans of `choice`, one for each seed.
-
-        `survey` has a share of the seeds. The runs of `situations` come between those with seeds.
-        """
-        seeded_before = sum(not run.is_measuring for run in self.ended)
-
-        def jobs() -> Iterator[Job | None]:
-            seed, place = next(seeds), 0
-            while not self._is_over:
-                if situations and (plan := situations.due(seeded_before + place)) and self.budget.fits(plan):
-                    situations.begin()
-                    job = self._of_excursion(Excursion(plan, situation_survey.SCHEDULE, plan.target.name))
-                elif not (job := self._due_excursion()):
-                    job = self._of_seed(seed, place, choice, survey)
-                    seed, place = (next(seeds), place + 1) if job else (seed, place)
-                yield job
-
-        for job, found in self._results(jobs()):
-            if job.tag is None:
-                self._record(choice.accounted(self._run_log.run_of(job.plan, found), effects_of(found)), job, found)
-            else:  # the search learns nothing from these
-                self._record_tagged(job, found)
-            if not job.is_measuring and self.ended[-1].is_in_vain:
-                self._allow_replacement()
-
-    def _of_seed(self, seed: int, place: int, choice: Choice, survey: Survey | None) -> Job | None:
-        """Returns the job of a seed, if it can begin. `place` is the number of seeds that the search has used."""
-        families = self._faults_to_repeat() if place >= self.runs_left else set()
-        if place >= self.runs_left:
-            return None
-        needed = choice.needs(seed)
-        if any(job.plan.seed < needed and not job.is_measuring for job in self._runner.running):
-            return None
-        if survey and (level := survey.due(seed)) and (job := self._of_level(survey, level, seed)):
-            return job
-        return self._admitted(choice.plan(seed, families), self._settings)
-
-    def _of_level(self, survey: Survey, level: Level, seed: int) -> Job | None:
-        job = self._admitted(survey.plan(level, seed), self._settings, level=level)
-        level.runs += job is not None
-        return job
-
-    def _faults_to_repeat(self) -> set[str]:
-        """Allows one more run after the last, if some faults have only undecided runs. Returns those faults.
-
-        A plan may leave no moment in which a correct system can serve, and other plans with the same fault do.
-        """
-        families = set() if self._runner.running else undecided_faults(self.ended)
-        if families:
-            self._allow_replacement()
-        return families
-
-    def _allow_replacement(self) -> None:
-        """Allows one more run in place of one that decided nothing, unless the user has chosen the faults."""
-        is_own_choice = all(space.bounds.families is None for space in self._menus)
-        if is_own_choice and self._replacements_left:
-            self._replacements_left -= 1
-            self.runs_left += 1
-
-    def _measuring(self, plan: Plan, settings: Settings, observe: Observe | None = None, place: int = 0) -> Job | None:
-        """Returns a job that uses up no seed. It checks the target's claims, unless its plan says that none applies."""
-        job = self._admitted(plan, settings, observe, is_measuring=True)
-        return job and replace(job, tag=place)
-
-    def _admitted(
-        self,
-        plan: Plan,
-        settings: Settings,
-        observe: Observe | None = None,
-        *,
-        expects: Sequence[object] = (),
-        level: Level | None = None,
-        is_measuring: bool = False,
-        may_fill_table: bool = True,
-    ) -> Job | None:
-        """Returns the job of a plan, unless the campaign is over or the run cannot begin now. Its tag is `level`."""
+    def _admitted(self, errand: Errand, settings: Settings, observe: Observe | None) -> Job | None:
+        """Returns the job of an errand, unless the campaign is over or the run cannot begin now."""
+        plan, is_measuring = errand.plan, not errand.takes_seed
         if self._is_over:
             return None
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
         fields: dict[str, float | None] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
-        has_situations = (level.name if level else plan.target.name) in self._run_log.with_situations
+        has_situations = (errand.target or plan.target.name) in self._run_log.with_situations
         # Only the runs of a table wait for writes that no claim protects. The time of the others is for finding bugs.
-        measures_situation = has_situations and is_measuring and may_fill_table
-        fills_table = measures_situation or level is not None
+        measures_situation = has_situations and is_measuring and errand.may_fill_table
+        fills_table = measures_situation or (errand.takes_seed and errand.may_fill_table)
         fields["patience"] = recovery_s if fills_table or not recovery_s else None
         pooled = self._pooled[plan.target.name]
         plan = pooled.planned(plan.with_quotas(settings.quotas).model_copy(update=fields))
@@ -428,7 +248,7 @@ class Invocation:
         has_no_claim = is_measuring and is_unclaimed(plan)
         return Job(
             plan,
-            plan.expect if has_no_claim else expects,
+            plan.expect if has_no_claim else (),
             KeepProofs(settings.keeping, self._run_log.proven, has_situations),
             partial(EffectsObserver, observe, measures_models=measures_situation),
             study=study,
@@ -436,7 +256,6 @@ class Invocation:
             may_wait_longer=settings.recovery_s is None and not (has_no_claim or self._run_log.has_violation),
             pooled=pooled,
             is_measuring=is_measuring,
-            tag=level,
         )
 
     def _overrun_s(self, plan: Plan) -> float:

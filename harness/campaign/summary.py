@@ -11,17 +11,22 @@ from pathlib import Path
 from typing import NamedTuple
 
 from splitbrain.harness.basics.outline import Block, Detail, Link, Outline, Row, Section, Span, Text, spans
-from splitbrain.harness.basics.plugins import printed_checker_name
+from splitbrain.harness.basics.plugins import family_in_words, printed_checker_name
 from splitbrain.harness.basics.text import few
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.campaign import coverage, surprises, tables
-from splitbrain.harness.campaign.coverage import NAMES_MAX, family_in_words, open_failures
+from splitbrain.harness.campaign.coverage import NAMES_MAX, open_failures
 from splitbrain.harness.campaign.fixes import retest_outcome
-from splitbrain.harness.campaign.obstacles import WHY_UNDISTURBED, is_impossible
 from splitbrain.harness.campaign.results import UNREPEATABLE
 from splitbrain.harness.campaign.runner import Settings
 from splitbrain.harness.campaign.tables import runs_in_words
-from splitbrain.harness.documents.campaign import CampaignDocument, CampaignFailure, ClaimName, Symptom, UndecidedRun
+from splitbrain.harness.documents.campaign import (
+    CampaignDocument,
+    CampaignFailure,
+    EssentialDocument,
+    Symptom,
+    UndecidedRun,
+)
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.explaining.finding import plain
 from splitbrain.harness.failures import record
@@ -293,32 +298,17 @@ def _obstacles(found: CampaignDocument, label: str) -> Iterator[Row]:
 
 def _reasons(found: CampaignDocument) -> Iterator[Sequence[Text]]:
     """Yields a list for each kind of reason. What has merely had no run yet is left to the line `missing`."""
-    missing = [essential for essential in found.get("essentials", ()) if not essential["is_done"]]
     yield [_undecided(*blame_for_error(run["why"]), run) for run in found["problems"]]
     yield [_undecided("not proven", run["why"], run) for run in found["unproven"]]
-    if found["unchecked"] and not missing:
-        yield [_unchecked(found["unchecked"])]
-    if found["verdict"] == Verdict.FAIL.value:  # the other reasons are then beside the point
-        return
-    faults = [fault for fault in found.get("uninjected", ()) if not missing or is_impossible(fault)]
-    yield [f"not injected: {fault['target']}: {fault['family']}: {fault['why']}" for fault in faults]
-    if not (missing or faults):
-        yield [f"no fault: {target}: {WHY_UNDISTURBED}" for target in found.get("undisturbed", ())]
-    for essential in [essential for essential in missing if essential["obstacle"]][:1]:
-        why = coverage.with_own_options(essential["obstacle"]).partition("\n")[0]
-        yield [f"no run with {coverage.one_line([(essential['text'], essential['role'])])} has passed: {why}"]
+    if found["verdict"] != Verdict.FAIL.value:  # the checklist is then beside the point
+        yield [_given_up(item) for item in found.get("missing", ()) if item["obstacle"]]
 
 
-def _unchecked(claims: Sequence[ClaimName]) -> Text:
-    first, *others = (f"{claim['target']}: {printed_checker_name(claim['claim'])}" for claim in claims)
-    others = [other.removeprefix(f"{claims[0]['target']}: ") for other in others]
-    reason = "a claim needs a run that has its workload, and only faults that it covers"
-    return [
-        f"not checked: {first}",
-        Span(f" (and {len(others)} more)" if others else "", detail=Detail.BRIEF),
-        Span("".join(f", {other}" for other in others), detail=Detail.MORE),
-        Span(f"; {reason}", detail=Detail.MORE),
-    ]
+def _given_up(item: EssentialDocument) -> str:
+    why = coverage.with_own_options(item["obstacle"]).partition("\n")[0]
+    if "target" in item:
+        return f"not injected: {item['target']}: {item['family']}: {why}"
+    return f"no run with {coverage.one_line([(item['text'], item['role'])])} has passed: {why}"
 
 
 def _undecided(label: str, why: str, run: UndecidedRun) -> Text:
@@ -334,6 +324,7 @@ def _undecided(label: str, why: str, run: UndecidedRun) -> Text:
 
 def _coverage(found: CampaignDocument) -> Iterator[Row]:
     """What one target has passed says nothing about another, so each has its own rows."""
+    yield from (_row("missing", _of_target(found, *line)) for line in coverage.missing_by_target(found).items())
     targets = list(found["experiments"])
     for target in targets if targets[1:] else [""]:
         for label, text in coverage.coverage_rows(coverage.narrowed(found, target) if target else found):
@@ -439,13 +430,14 @@ def step_after_no_violation(found: CampaignDocument, invocation: Invocation) -> 
         return shlex.join(["splitbrain", "replay", str(saved)]) if found["problems"] else f"read {saved}/report.html"
     if any(run["why"] == UNREPEATABLE for run in undecided):
         return "restore that run, or give a new --name to forget its failure"
-    if any(map(is_impossible, found["uninjected"])):
+    missing = found.get("missing", ())
+    if any(item["obstacle"] and "target" in item for item in missing):
         return "remove the fault that cannot be injected from --nemesis"
-    missing = [essential for essential in found.get("essentials", ()) if not essential["is_done"]]
     if found["problems"] or _has_inconclusive_runs(found) or any(essential["obstacle"] for essential in missing):
         return "the same command with --keep all saves every run, and their reports say more"
     if missing:
-        return f"repeat the command, which begins with what is missing and finishes at least one run; or give {larger}"
+        progress = " and finishes at least one run" if _is_test(found) else ""
+        return f"repeat the command, which begins with what is missing{progress}; or give {larger}"
     if invocation.redoes_essentials:
         return f"{larger} leaves time for the untried; a repetition on a real cluster begins with the essentials again"
     accounts = found["experiments"].values()

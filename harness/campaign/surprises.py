@@ -10,9 +10,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from splitbrain.harness.basics.outline import Block, Detail, Link, Row, Section, Span, Text
+from splitbrain.harness.basics.plugins import family_in_words
 from splitbrain.harness.basics.text import shortened
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.campaign.coverage import family_in_words, listed
+from splitbrain.harness.campaign.coverage import listed
 from splitbrain.harness.campaign.isolation import name_at_level, system_of
 from splitbrain.harness.campaign.tables import runs_in_words, targets_of
 from splitbrain.harness.documents.campaign import CampaignDocument, Surprise, Unexplored, UnseenExcuse

@@ -19,10 +19,11 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch import machines
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign import fixes, phases, recording, results, runner, written_claims
+from splitbrain.harness.campaign import fixes, overloading, recording, results, runner, written_claims
 from splitbrain.harness.campaign.fixes import EarlierFailures
 from splitbrain.harness.campaign.isolation import Survey
 from splitbrain.harness.campaign.phases import Agenda, run_phases
+from splitbrain.harness.campaign.profiles import stored_profiles
 from splitbrain.harness.campaign.progress import CampaignProgress, KnownRows
 from splitbrain.harness.campaign.summary import Invocation, larger_limit, outline
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS, limit_s
@@ -45,7 +46,7 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.targets import ISOLATION, defining_option, expand_target
 from splitbrain.harness.running.admission import admit, download_packages
 from splitbrain.harness.search.candidates import any_plan
-from splitbrain.harness.search.chooser import first_claims, named_faults, required_claims
+from splitbrain.harness.search.demands import first_claims, named_faults, required_claims
 from splitbrain.harness.search.overload import Subject
 from splitbrain.harness.search.record import FIRST_RUNS, FOLDER, Call, Record, Recorder
 from splitbrain.harness.search.recorded_run import Run
@@ -142,7 +143,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         hashes = recording.settings_of(space.target for space in menus)
         changes = recording.changes_since(before, hashes, bounds.cluster)
         survey = Survey(menus, recording.record_of_build(before, changed=changes).runs)
-        claims = [*required_claims(menus), *phases.claims_of(subjects), *survey.claims()]
+        claims = [*required_claims(menus), *overloading.claims_of(subjects), *survey.claims()]
         claims = (is_brief and first_claims(menus)) or list(dict.fromkeys(claims))
         earlier = EarlierFailures()
         if is_brief:
@@ -200,7 +201,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     if running:  # the record lacks some runs, the replays, the start of the workers, and this process
         found["cpu_s"] = round(process.total_cpu_s(), 3)
         found["measuring"]["unrecorded"] = running.unrecorded
-    measured = {} if given["blind"] else phases.stored_profiles(menus, record)
+    measured = {} if given["blind"] else stored_profiles(menus, record)
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     with saving():
         by_name = {spec.name: (target, spec) for spec, target in zip(specs, written, strict=True)}
@@ -233,7 +234,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
 
 def _measuring_runs(menus: Sequence[SearchSpace], subjects: Sequence[Subject], record: Record) -> int:
     """Estimates the runs that will measure: one for each workload and a probe, and two for each system to overload."""
-    known = phases.stored_profiles(menus, record)
+    known = stored_profiles(menus, record)
     return sum(len(menu.regimes) + 1 for menu in menus if menu.target.name not in known) + 2 * len(subjects)
 
 
@@ -341,10 +342,10 @@ def _searches(
     menus, subjects = [], []
     for spec in specs:
         own = _storing(spec, bounds) if _value_size(given) else bounds
-        if overloaded := phases.subjects_of(spec, own):
+        if overloaded := overloading.subjects_of(spec, own):
             subjects += overloaded
             with suppress(NothingClaimed):
-                menus.append(menu(spec, phases.without_triggers(own)))
+                menus.append(menu(spec, overloading.without_triggers(own)))
         else:
             menus.append(_menu(spec, own))
     return menus, subjects

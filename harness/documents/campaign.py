@@ -368,7 +368,7 @@ class MissingFault(TypedDict):
 
 
 class EssentialDocument(TypedDict):
-    """One item of the work that a pass of `splitbrain test` needs."""
+    """One item of the work that a pass needs."""
 
     text: str
     """The item in words, without its role."""
@@ -377,7 +377,9 @@ class EssentialDocument(TypedDict):
     role: str
     """The role that the fault must affect, or empty for any."""
     claim: NotRequired[str]
-    """The stated claim that the run must judge, if the item is about one."""
+    """The claim that the run must judge, if the item is about one."""
+    target: NotRequired[str]
+    """Present if the item follows from the command, and not from what the system was seen to do."""
     is_done: bool
     obstacle: str
     """The reason why the call has given up on it. Empty if it is done, or if a limit has ended the call first."""
@@ -564,12 +566,14 @@ class CampaignDocument(RunCounts):
     total: TotalCounts
     failures: list[CampaignFailure]
     claims: list[CampaignClaim]
+    missing: NotRequired[list[EssentialDocument]]
+    """The items of the checklist that are not done. They prevent a pass."""
     unchecked: list[ClaimName]
-    """The claims that no run has checked. They prevent a pass."""
+    """Of those, the claims that no run has judged."""
     uninjected: list[MissingFault]
-    """The faults of `--nemesis` that took effect in no passing run. They prevent a pass."""
+    """Of those, the faults of `--nemesis`."""
     undisturbed: list[str]
-    """The targets on which no fault has taken effect. They prevent a pass, except with `--nemesis none`."""
+    """Of those, the targets on which no fault has taken effect."""
     unproven: list[UndecidedRun]
     """The inconclusive runs that prevent a pass."""
     limits: list[KnownLimit]

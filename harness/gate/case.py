@@ -12,7 +12,7 @@ from splitbrain.harness.batch import judged_run
 from splitbrain.harness.batch.error_texts import describes, without_codes
 from splitbrain.harness.batch.evidence import bound_in_words, evidence, rate_bound
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, KnownFailure, Violation
-from splitbrain.harness.campaign.coverage import counted_points, points_in_words
+from splitbrain.harness.campaign.coverage import counted_points, one_line, points_in_words
 from splitbrain.harness.contracts.target import tell_once
 from splitbrain.harness.documents.campaign import CrashPoints
 from splitbrain.harness.documents.gate import ReportedTest, TestResult
@@ -35,6 +35,8 @@ from splitbrain.harness.plans import stored
 from splitbrain.harness.running.assessment import warn_once
 from splitbrain.harness.running.refused_calls import doubt_in
 from splitbrain.harness.search.experiments import Disturbance
+from splitbrain.harness.search.record import Essential
+from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.test_output.failure_text import says_nothing
 from splitbrain.harness.verdicts.crashes import blame_for_error
 from splitbrain.harness.verdicts.rule import RunResult, Tally
@@ -58,6 +60,8 @@ class Experiments:
         test_faults: The kinds of fault that the tests themselves have applied, in any run.
         effort: The share of the default effort that the runs have made.
         sweep_hits: What the sweeps of all runs have seen, with the hits of the clean ones.
+        short_runs: The runs for the checklist, clean or not.
+        missing: The essentials that they have not done.
     """
 
     schedules: Sequence[str] = ()
@@ -69,6 +73,8 @@ class Experiments:
     effort: float = 0.0
     test_faults: set[str] = field(default_factory=set)
     sweep_hits: Counter[Disturbance] = field(default_factory=Counter)
+    short_runs: list[Run] = field(default_factory=list)
+    missing: Sequence[Essential] = ()
 
     @property
     def has_ended(self) -> bool:
@@ -80,6 +86,11 @@ class Experiments:
 
     def add_seen(self, run: PlannedRun) -> None:
         self.sweep_hits.update(dict.fromkeys(run.sweep_hits, 0))
+
+    def add_short(self, run: Run, result: RunResult, *, is_excused: bool) -> None:
+        claims = dict.fromkeys(run.claims, result.verdict)
+        excused = tuple(claims) if is_excused else ()
+        self.short_runs.append(replace(run, verdict=result.verdict, claims=claims, excused=excused, doubt=result.why))
 
     def add_clean(self, run: PlannedRun) -> None:
         self.sweep_hits.update(run.sweep_hits)
@@ -301,7 +312,8 @@ class CaseRuns:
         if self.case.expect.negated:
             return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
         has_passes = self.clean + self.stand_ins >= self.case.wanted
-        has_gaps = self.missed or self.untested_families or self.case.obstacle or self.acceptance.is_rate_in_doubt
+        is_untried = self.missed or self.untested_families or self.experiments.missing
+        has_gaps = is_untried or self.case.obstacle or self.acceptance.is_rate_in_doubt
         is_cut_short = self.is_interrupted or self.has_untried_failure
         return self.tally.verdict(is_enough=has_passes and not has_gaps and not is_cut_short)
 
@@ -402,6 +414,8 @@ class CaseStatus(CaseRuns):
         if violations and (self.collects or not self.acceptance.new):
             judged = judged.without_violations()
         result = trial.result_for([judged])
+        if run.recorded:
+            self.experiments.add_short(run.recorded, result, is_excused=judged.is_excused)
         if not self._matters(run, result):
             self.uncounted += 1
         else:
@@ -436,8 +450,10 @@ class CaseStatus(CaseRuns):
         """Returns whether a run enters the tally. One that does not count towards a pass can still decide the case."""
         if self.counts(run) or result.verdict is Verdict.FAIL:
             return True
+        if run.purpose.measures:  # without it, the essentials are unknown
+            return result.verdict is Verdict.ERROR and bool(self.experiments.missing)
         shows_limit = self.case.expect.negated and result.verdict is Verdict.PASS
-        return not run.purpose.measures and (shows_limit or result.is_outage or result.verdict is Verdict.ERROR)
+        return shows_limit or result.is_outage or result.verdict is Verdict.ERROR
 
     def _count(self, trial: JudgedRun, judged: Judged, run: PlannedRun, result: RunResult) -> None:
         tally = self.tally
@@ -528,6 +544,11 @@ def _reason(standing: CaseRuns) -> str:
         return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {evidence}"
     if untested := standing.untested_families:
         return f"no passing run had {', '.join(untested)}; {reason}; {evidence}"
+    if missing := standing.experiments.missing:
+        names = one_line((essential.text, essential.role) for essential in missing)
+        return "; ".join(
+            filter(None, (f"no passing run had {names}", missing[0].obstacle or standing.given_up, evidence))
+        )
     if standing.verdict is Verdict.INCONCLUSIVE:
         return f"{reason}; {evidence}"
     if standing.given_up:

@@ -21,7 +21,9 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.script import Entry, plan_text
 from splitbrain.harness.plans.targets import defining_option
 from splitbrain.harness.search.experiments import Disturbance
+from splitbrain.harness.search.measuring import Intent
 from splitbrain.harness.search.plans import ROOM
+from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import is_accepted
 
 # What a claim states about its runs. The search chooses everything else.
@@ -183,6 +185,8 @@ class Purpose(Enum):
     """The plan of a known limit, with a shorter or lighter load. Only a violation counts."""
     TOTAL_LOSS = auto()
     """A short run whose power loss discards all unsynced data. Only a violation counts."""
+    ESSENTIAL = auto()
+    """A short run for the checklist. Its pass counts for that alone."""
     WRITTEN = auto()
     """The claim's plan as it is written. Only these runs are independent samples, which support a confidence."""
     MEASURING = auto()
@@ -220,6 +224,8 @@ class PlannedRun:
         choice: What the search chose, as JSON, so that the next gate can replay it.
         effort: The share of the claim's default effort that has been made with this run.
         lacks_failover: Whether the run has ended without the change of the primary that its schedule needs.
+        intent: The experiments that a short run is to make for the checklist.
+        recorded: Such a run once it has ended, as the checklist reads it. Each case adds its own verdict.
         sweep_hits: How often the run has hit each kind of request and each crash outcome that its sweeps saw.
     """
 
@@ -230,6 +236,8 @@ class PlannedRun:
     choice: SearchChoice | None = None
     effort: float = 0.0
     lacks_failover: bool = False
+    intent: Intent | None = field(default=None, compare=False)
+    recorded: Run | None = field(default=None, compare=False)
     sweep_hits: Mapping[Disturbance, int] = field(default_factory=dict, compare=False)
 
     @property
@@ -241,6 +249,8 @@ class PlannedRun:
     @property
     def remark(self) -> str:
         """What tells the run from the claim's usual run with the same seed. Empty for that one."""
+        if self.purpose is Purpose.ESSENTIAL and self.intent:
+            return f"short run of the schedule {self.intent.schedule}"
         if not self.purpose.measures:
             return _REMARKS.get(self.purpose, "")
         return f"short run with {', '.join(self.plan.families)}" if self.plan.families else "short run"

@@ -48,8 +48,9 @@ _KEEPING = {Purpose.MEASURING: Keep.FAILURES, Purpose.TRIAL: Keep.NONE, Purpose.
 _OBSERVERS: Mapping[Purpose, Observe] = {
     Purpose.REPLAY: FaultsObserver,
     Purpose.WRITTEN: FaultsObserver,
-    Purpose.MEASURING: Instruments,
+    Purpose.MEASURING: partial(EffectsObserver, Instruments),
     Purpose.TRIAL: Instruments,
+    Purpose.ESSENTIAL: partial(EffectsObserver, None),
     Purpose.SEARCHED: partial(EffectsObserver, None),
 }
 

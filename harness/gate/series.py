@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections import defaultdict, deque
 from collections.abc import Collection, Generator, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import count, islice
+from itertools import count, islice, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +12,8 @@ from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
-from splitbrain.harness.campaign.recording import summary
+from splitbrain.harness.campaign.essentials.rounds import rounds
+from splitbrain.harness.campaign.recording import effects_of, summary
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.gate import case, plans
 from splitbrain.harness.gate.case import CaseStatus
@@ -26,9 +27,10 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search.chooser import Chooser
 from splitbrain.harness.search.costs import cost_s
 from splitbrain.harness.search.drafts import with_values_for_rate
-from splitbrain.harness.search.effects import Effects
-from splitbrain.harness.search.measuring import measuring_runs, total_loss_plan
+from splitbrain.harness.search.measuring import FirstPlan, Intent, measuring_runs, total_loss_plan
 from splitbrain.harness.search.profile import Profile
+from splitbrain.harness.search.record import FIRST_RUNS
+from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import with_deadline
 from splitbrain.harness.search.space import Bounds, SearchSpace, menu
 
@@ -116,9 +118,7 @@ class Search:
 
     def choose(self, seed: int, families: Collection[str] = ()) -> PlannedRun:
         """Returns the next run. `families` are the faults for which it is made, if any."""
-        chosen = self._chooser.plan(seed, families)
-        chosen = with_deadline(chosen, self._space.recovery_s)
-        chosen = with_values_for_rate(chosen, self._stated_rate)
+        chosen = self._fitted(self._chooser.plan(seed, families))
         plan = plans.plan_of(chosen, self._stated)
         self._effort_left -= self._cost(plan)
         self._unfinished.add(seed)
@@ -126,12 +126,16 @@ class Search:
         choice = plans.stored_choices(chosen, self._stated)
         return PlannedRun(Purpose.SEARCHED, seed, plan, schedule=schedule, choice=choice, effort=self._effort)
 
+    def for_essential(self, first: FirstPlan) -> PlannedRun:
+        return _short_run(Purpose.ESSENTIAL, self._fitted(first.plan), self._stated, first.intent)
+
+    def _fitted(self, chosen: Plan) -> Plan:
+        return with_values_for_rate(with_deadline(chosen, self._space.recovery_s), self._stated_rate)
+
     def learn(self, run: PlannedRun, result: JudgedRun) -> PlannedRun:
         """Notes that a run has ended, and returns it with what the search has learned about it."""
-        without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
-        recorded = summary(run.plan, without_verdicts, Path())
-        effects = result.seen or Effects()
-        attempt = self._chooser.accounted(recorded, effects).attempt
+        effects = effects_of(result)
+        attempt = self._chooser.accounted(_as_passed(run, result), effects).attempt
         self._unfinished.remove(run.seed)
         return replace(run, lacks_failover=bool(attempt and attempt.lacks_failover), sweep_hits=effects.sweep_hits)
 
@@ -141,14 +145,32 @@ class Search:
         return _REAL_START_S + plan.time + plan.settle
 
 
+def _short_run(purpose: Purpose, chosen: Plan, stated: Stated, intent: Intent | None = None) -> PlannedRun:
+    """Returns a run that keeps the duration and the faults of its plan, whatever the claim states."""
+    plan, choice = plans.plan_of(chosen, stated, measures=True), plans.stored_choices(chosen, stated, measures=True)
+    return PlannedRun(purpose, chosen.seed, plan, choice=choice, intent=intent)
+
+
+def _as_passed(run: PlannedRun, result: JudgedRun) -> Run:
+    without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
+    return summary(run.plan, without_verdicts, Path())
+
+
+def _has_essentials(standing: CaseStatus) -> bool:
+    """Short runs say nothing about a claim whose faults are fixed, or whose threshold was set for its own duration."""
+    stated, expect = stated_by(standing.case), standing.case.expect
+    is_open = stated is not None and not (stated.fixes_faults or expect.measures_time or expect.negated)
+    return is_open and standing.case.has_default_effort
+
+
 # The runs of a gate, in series that take turns.
 #
 # The cases that share a plan have one series, with these runs:
 #
 # 1. The plans that failed in earlier gates, as far as they can stand in for other runs (`CaseRuns.stand_ins_max`).
-# 2. The plan as it is written, with all of its faults together. Known limits first get a cheaper form of it,
-#    and a claim about the power losses of real programs gets one that discards all unsynced data.
-# 3. The measuring runs, and the runs of the search.
+# 2. The plan as it is written, with all of its faults together. Known limits first get a cheaper form of it.
+#    A claim without essentials gets a run that discards all unsynced data, if it is about real programs' power losses.
+# 3. The measuring runs, those for the essentials, and the runs of the search.
 # 4. The written plan with further seeds, if the cases need samples for a confidence, or cannot be searched.
 #
 # Each earlier failure has another series, with its plan if that has not run yet, and its variations. That series gets
@@ -280,6 +302,8 @@ class ClaimSeries(Series):
         self._readings: list[Any] = []
         self._runs = self._all_runs()
         self._next: PlannedRun | None = None
+        for standing in filter(_has_essentials, standings):
+            standing.experiments.missing = [FIRST_RUNS]
 
     @property
     def wants(self) -> int:
@@ -314,10 +338,15 @@ class ClaimSeries(Series):
         return super().start(run)
 
     def end(self, started: StartedRun, result: JudgedRun) -> None:
-        if started.planned.purpose.measures:
-            self._readings.append(result.seen)
-        elif self._search and started.planned.purpose is Purpose.SEARCHED:
-            started.planned = self._search.learn(started.planned, result)
+        run, effects = started.planned, effects_of(result)
+        if run.purpose.measures:
+            self._readings.append(effects.seen)
+        if run.intent:
+            recorded = run.intent.recorded(_as_passed(run, result), effects)
+            recorded = replace(recorded, is_unconnected=effects.is_unconnected, has_missed_load=effects.has_missed_load)
+            started.planned = replace(run, recorded=recorded, sweep_hits=effects.sweep_hits)
+        elif self._search and run.purpose is Purpose.SEARCHED:
+            started.planned = self._search.learn(run, result)
         super().end(started, result)
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
@@ -339,7 +368,7 @@ class ClaimSeries(Series):
         are_known_limits = all(standing.case.expect.negated for standing in self.standings)
         if are_known_limits and self._stated and (cheaper := plans.cheaper_plan(self._stated)):
             yield PlannedRun(Purpose.CHEAPER, first.seed, cheaper)
-        if self._stated and not are_known_limits:
+        if self._stated and not (are_known_limits or all(map(_has_essentials, self.standings))):
             yield from _total_loss(self._stated)
         yield first
         if self._stated:
@@ -354,19 +383,37 @@ class ClaimSeries(Series):
             space = space_of(stated)
         except UsageError as problem:
             for standing in self.standings:
-                standing.experiments.unsearchable = str(problem)
+                standing.experiments.unsearchable, standing.experiments.missing = str(problem), ()
             return
         profile = yield from self._measured(stated, space)
         self._search = Search(stated, space, profile)
         for standing in self.standings:
             standing.experiments.schedules = self._search.schedules
             standing.experiments.no_failover = profile.no_failover
+        for standing in filter(_has_essentials, self.standings):
+            yield from self._essentials(standing, self._search, space, profile)
         while not (self._case.is_sampled and self._search.is_spent):
             seed = next(seeds)
             while not self._search.can_choose(seed) or self._awaits_families(self._search):
                 yield None
             owed = {family for standing in self._undecided for family in case.owed_families(standing)}
             yield self._search.choose(seed, owed)
+
+    def _essentials(self, standing: CaseStatus, search: Search, space: SearchSpace, profile: Profile) -> _Runs:
+        """Yields the runs that a case still needs. Those for an earlier case have usually left none."""
+        experiments = standing.experiments
+        yield from self._counted()
+        for _, missing, planned in rounds(space, profile, lambda: experiments.short_runs):
+            if not case.runs_wanted_for_claim(standing):
+                return
+            experiments.missing = missing
+            yield from map(search.for_essential, planned)
+            yield from self._counted()
+
+    def _counted(self) -> _Runs:
+        """Waits for the runs in progress."""
+        while self._uncounted:
+            yield None
 
     def _awaits_families(self, searching: Search) -> bool:
         """Returns whether the runs in progress may decide which fault families a case is owed."""
@@ -382,9 +429,8 @@ class ClaimSeries(Series):
             # A run of two seconds says nothing about a threshold that was set for the claim's own duration.
             purpose = Purpose.TRIAL if batch.is_trial or self._case.expect.measures_time else Purpose.MEASURING
             self._readings = []
-            for number, plan in enumerate(batch.plans, start=1):
-                choice = plans.stored_choices(plan, stated, measures=True)
-                yield PlannedRun(purpose, plan.seed, plans.plan_of(plan, stated, measures=True), choice=choice)
+            for number, (plan, intent) in enumerate(zip_longest(batch.plans, batch.intents), start=1):
+                yield _short_run(purpose, plan, stated, intent)
                 while len(self._readings) < number:
                     yield None
             try:
@@ -401,8 +447,7 @@ def _total_loss(stated: Stated) -> Iterator[PlannedRun]:
     except UsageError:  # `_searched` reports it
         return
     if chosen:
-        choice = plans.stored_choices(chosen, stated, measures=True)
-        yield PlannedRun(Purpose.TOTAL_LOSS, chosen.seed, plans.plan_of(chosen, stated, measures=True), choice=choice)
+        yield _short_run(Purpose.TOTAL_LOSS, chosen, stated)
 
 
 def series_of(standings: Sequence[CaseStatus]) -> list[Series]:

@@ -22,7 +22,7 @@ from splitbrain.harness.search.effects import Aims, aims_of
 from splitbrain.harness.search.experiments import USUAL_LOAD, Disturbance, Experiment, Impossible, Place, Planned, Scope
 from splitbrain.harness.search.plans import plan_of
 from splitbrain.harness.search.profile import Profile
-from splitbrain.harness.search.record import Record
+from splitbrain.harness.search.record import Essential, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import (
     AT_RANDOM,
@@ -90,9 +90,11 @@ class Candidate:
         about = None if isinstance(schedule, TrialSchedule) else schedule.about
         return families.intersection([about]) or families
 
-    def checks_any(self, claims: Collection[tuple[str, str]]) -> bool:
-        """Returns whether the run checks one of some claims, which are given by their workloads and IDs."""
-        return any((claim.workload, claim.id) in claims for claim in self.draft.checked)
+    def serves(self, demand: Essential) -> bool:
+        """Returns whether the run checks the claim of an item of the checklist, or else aims at its fault."""
+        if not demand.claim:
+            return demand.family in self.own_families
+        return any((claim.workload, claim.id) == (demand.workload, demand.claim) for claim in self.draft.checked)
 
 
 class Candidates:
@@ -309,11 +311,6 @@ def outcomes(run: Run) -> Iterator[tuple[Experiment, Outcome]]:
             by_claim = dict.fromkeys(run.attempt.claims, in_vain if count.is_aimed else Outcome.NOT_REACHED)
         for claim, outcome in by_claim.items():
             yield Experiment(run.workload, claim, disturbance), outcome
-
-
-def has_held(run: Run) -> bool:
-    """Returns whether a run has made an experiment whose claim held."""
-    return any(outcome is Outcome.PASSED for _, outcome in outcomes(run))
 
 
 def _outcomes_outside_the_search(run: Run) -> Iterator[tuple[Experiment, Outcome]]:

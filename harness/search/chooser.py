@@ -14,79 +14,48 @@ from dataclasses import dataclass, replace
 from itertools import chain, groupby, product
 from typing import NamedTuple
 
-from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.plans.plan import Plan, PluginSpec
-from splitbrain.harness.search.candidates import Candidate, Candidates, Part, claimed_families, has_held, scope_of
+from splitbrain.harness.plans.plan import Plan
+from splitbrain.harness.search import demands
+from splitbrain.harness.search.candidates import Candidate, Candidates, Part, claimed_families, scope_of
 from splitbrain.harness.search.effects import Effects, with_earlier_hits
+from splitbrain.harness.search.evidence import is_done
 from splitbrain.harness.search.experiments import Attempt, Disturbance, Experiment, Scope
-from splitbrain.harness.search.measuring import workloads_of
 from splitbrain.harness.search.open_sweeps import CrashSweeps, RareRequests, goes_first
-from splitbrain.harness.search.overload import Subject
 from splitbrain.harness.search.plans import plan_of
 from splitbrain.harness.search.profile import Profile
-from splitbrain.harness.search.record import ClaimKey, NamedFault
+from splitbrain.harness.search.record import Essential, NamedFault
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import RandomSchedule
-from splitbrain.harness.search.space import SearchSpace, expanded_families, measures_time, nodes_min
+from splitbrain.harness.search.space import SearchSpace
 from splitbrain.harness.search.sweeps import CRASH_POINTS, RARE_REQUESTS, SWEEP
 
-# The claims that an invocation of a campaign must still check before it can pass.
-
 _TRIES = 3
-"""The number of runs after which a claim that is never judged loses its precedence."""
+"""The number of runs after which an item of the checklist that none has done loses its precedence."""
 
 
-def required_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
-    """Returns the claims that the campaign's options do not exclude."""
-    required = []
-    for space in spaces:
-        for claim in space.claims:
-            usable = {family for families in space.regimes[claim.workload] for family in families}
-            is_vacuous = claim.expect.name == "replicas-agree" and space.bounds.nodes == 1
-            is_excluded = bool(space.bounds.families) and usable.isdisjoint(claim.nemeses)
-            if not (is_vacuous or is_excluded):
-                required.append((space.target.name, claim.workload, claim.id))
-    return list(dict.fromkeys(required))
+class OpenDemands:
+    """The claims and named faults of one target that no run has done, and for which none is under way."""
 
+    def __init__(self, missing: Iterable[Essential]) -> None:
+        self._tries_left = dict.fromkeys(missing, _TRIES)
+        self._under_way: set[Essential] = set()
 
-def first_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
-    """Returns the required claims of the first workload, which the first runs and the essentials check.
+    def wanted(self) -> list[Essential]:
+        """The faults wait for the claims, because a fault that is too short to judge a claim would use up its tries."""
+        waiting = self._waiting()
+        return [demand for demand in waiting if demand.claim] or waiting
 
-    Claims about time, and those that cover no fault, need mild runs of their own. They count only for a target that has
-    no others.
-    """
-    claims: list[ClaimKey] = []
-    for space in spaces:
-        need_mild_runs = (claim for claim in space.claims if measures_time(claim) or not claim.nemeses)
-        left_out = {(space.target.name, claim.workload, claim.id) for claim in need_mild_runs}
-        required = required_claims([space])
-        preferred = [claim for claim in required if claim not in left_out] or required
-        first = min((workload for _, workload, _ in preferred), key=workloads_of(space).index, default=None)
-        claims += [(target, workload, claim) for target, workload, claim in preferred if workload == first]
-    return claims
+    def begin(self, candidate: Candidate) -> None:
+        for demand in filter(candidate.serves, self._waiting()):
+            self._tries_left[demand] -= 1
+            self._under_way.add(demand)
 
+    def settle(self, candidate: Candidate, run: Run) -> None:
+        self._under_way = {demand for demand in self._under_way if not candidate.serves(demand)}
+        self._tries_left = {demand: tries for demand, tries in self._tries_left.items() if not is_done(demand, [run])}
 
-class OwedClaims:
-    """The required claims of one target that no run has judged, and for which none is under way."""
-
-    def __init__(self, claims: Iterable[ClaimKey]) -> None:
-        self._tries_left = {(workload, claim): _TRIES for _, workload, claim in claims}
-        self._under_way: set[tuple[str, str]] = set()
-
-    def claims(self) -> set[tuple[str, str]]:
-        """Returns the workload and the ID of each owed claim."""
-        return {claim for claim, tries in self._tries_left.items() if tries} - self._under_way
-
-    def begin(self, workload: str, claims: Iterable[str]) -> None:
-        for claim in self.claims() & {(workload, claim) for claim in claims}:
-            self._tries_left[claim] -= 1
-            self._under_way.add(claim)
-
-    def settle(self, run: Run) -> None:
-        for claim in run.attempt.claims if run.attempt else ():
-            self._under_way.discard((run.workload, claim))
-            if run.verdicts.get(claim) in (Verdict.PASS, Verdict.FAIL):
-                self._tries_left.pop((run.workload, claim), None)
+    def _waiting(self) -> list[Essential]:
+        return [demand for demand, tries in self._tries_left.items() if tries and demand not in self._under_way]
 
 
 # Decides which schedule gets the next run of a target, and with which of its drafts. The order has no weights.
@@ -101,8 +70,8 @@ _RUNS_PER_RETRY = 100
 class _Rank(NamedTuple):
     """The place of a candidate in the order. The first field that differs decides, and the lower value goes first."""
 
-    checks_no_owed_claim: bool
     lacks_wanted_family: bool
+    serves_no_demand: bool
     is_set_aside: bool
     is_no_first_main_run: bool
     is_out_of_turn: bool
@@ -114,18 +83,15 @@ class _Rank(NamedTuple):
 
 
 class Turns:
-    """The state of the search of one target. `named` are the fault families without which it cannot pass."""
+    """The state of the search of one target."""
 
-    def __init__(
-        self, space: SearchSpace, profile: Profile, owed: OwedClaims, named: Collection[str], only: str | None
-    ) -> None:
+    def __init__(self, space: SearchSpace, profile: Profile, missing: Iterable[Essential], only: str | None) -> None:
         self.candidates = Candidates(space, profile)
         self.ledger = Ledger()
-        self.owed = owed
+        self.demands = OpenDemands(missing)
         self.failures = KnownFailures()
         self.rare = RareRequests()
         self.crashes = CrashSweeps(profile)
-        self._named = frozenset(named)
         self._has_power_losses = "power" in claimed_families(space)
         self._parts = [part for part in self.candidates.parts if only in (None, part[0])]
         if not self._parts:
@@ -163,14 +129,13 @@ class Turns:
         time_of_schedule = defaultdict[str, float](float)
         for (name, _), time_s in time_of_part.items():
             time_of_schedule[name] += time_s
-        owed, in_turn = self.owed.claims(), self._parts_in_turn(time_of_schedule, sweep_period)
-        wanted_families = families or self._owed_families()
+        wanted, in_turn = self.demands.wanted(), self._parts_in_turn(time_of_schedule, sweep_period)
         unbegun_main = self._unbegun_main_schedules()
 
         def rank(candidate: Candidate) -> _Rank:
             return _Rank(
-                checks_no_owed_claim=not candidate.checks_any(owed),
-                lacks_wanted_family=candidate.own_families.isdisjoint(wanted_families),
+                lacks_wanted_family=candidate.own_families.isdisjoint(families),
+                serves_no_demand=not any(map(candidate.serves, wanted)),
                 is_set_aside=self._is_set_aside(candidate),
                 is_no_first_main_run=candidate.part[0] not in unbegun_main,
                 is_out_of_turn=candidate.part not in in_turn,
@@ -188,13 +153,6 @@ class Turns:
             if shared_rank.part not in offered:
                 offered.add(shared_rank.part)
                 yield min((candidate for _, candidate in equals), key=self._rank_among_drafts)
-
-    def _owed_families(self) -> Collection[str]:
-        """Returns the named fault families at which no run has aimed.
-
-        They wait for the owed claims, because a fault that is too short to judge a claim would use up its tries.
-        """
-        return () if self.owed.claims() else self._named - self.ledger.runs_of_family.keys()
 
     def _unbegun_main_schedules(self) -> set[str]:
         """Returns the names of the main schedules that have had no run. They wait for the open sweeps."""
@@ -275,12 +233,12 @@ class _Unsettled:
 
 
 class Chooser:
-    """The plans of one invocation of a campaign, whose targets take turns. It implements `runner.Choice`.
+    """The plans of one invocation of a campaign, whose targets take turns.
 
     Args:
         profiles: The profile of each target, by name. A target without one counts as unmeasured.
         earlier: The runs in the campaign's record, with the first runs of this invocation.
-        call: The number of this invocation.
+        counted: Those of them that count for the checklist.
         named: The faults that the invocation must inject.
         only: The name of the one schedule to use. Raises ValueError if it does not suit a target.
         sweep_period: One run in this many continues an open sweep of crash points.
@@ -292,7 +250,7 @@ class Chooser:
         spaces: Sequence[SearchSpace],
         profiles: Mapping[str, Profile] | None = None,
         earlier: Sequence[Run] = (),
-        call: int = 0,
+        counted: Sequence[Run] = (),
         named: Sequence[NamedFault] = (),
         only: str | None = None,
         sweep_period: int = 2,
@@ -303,9 +261,9 @@ class Chooser:
         self._targets: list[Turns] = []
         for space in spaces:
             profile = (profiles or {}).get(space.target.name) or Profile()
-            owed = OwedClaims(unchecked(required_claims([space]), earlier, call))
-            families = [fault.family for fault in named if fault.target == space.target.name]
-            self._targets.append(Turns(space, profile, owed, families, only))
+            faults = (demands.of_fault(fault) for fault in named if fault.target == space.target.name)
+            listed = (*map(demands.of_claim, demands.required_claims([space])), *faults)
+            self._targets.append(Turns(space, profile, (one for one in listed if not is_done(one, counted)), only))
         self._by_name = {target.candidates.space.target.name: target for target in self._targets}
         accounted = [run for run in earlier if run.attempt and run.searches and run.target in self._by_name]
         for run in (run for run in accounted if run.is_measuring):
@@ -376,7 +334,7 @@ class Chooser:
         else:
             plan = with_earlier_hits(plan, target.ledger.sweep_hits)
         target.ledger.begin(candidate.part[0], draft.workload, _attempt(candidate, Effects()))
-        target.owed.begin(draft.workload, candidate.claims)
+        target.demands.begin(candidate)
         self._chosen[seed] = _Unsettled(target, candidate=candidate, plan=plan)
         self._unsettled.append((seed, self._chosen[seed]))
         self._place += 1
@@ -410,8 +368,8 @@ class Chooser:
                 oldest.target.crashes.abandon(oldest.candidate)
             if self._chosen.get(seed) is oldest:
                 del self._chosen[seed]
-                if oldest.run:
-                    oldest.target.owed.settle(oldest.run)
+                if oldest.run and oldest.candidate:
+                    oldest.target.demands.settle(oldest.candidate, oldest.run)
                     oldest.target.failures.add(oldest.run)
 
 
@@ -532,61 +490,3 @@ def _causes(runs: Sequence[Run]) -> list[frozenset[str]]:
         if len(failed) >= max(_TIMES_MIN, _SHARE_MIN * tried):
             causes.append(needed)
     return causes
-
-
-# The faults of `--nemesis`, which a campaign must inject before it can pass.
-
-_UNCLAIMED = "no claim covers it"
-
-
-def named_faults(
-    named: Sequence[str] | None,
-    spaces: Sequence[SearchSpace],
-    subjects: Sequence[Subject],
-    measured: Collection[str] = (),
-) -> list[NamedFault]:
-    """Returns each named family, once for each target that can have it.
-
-    A family that no target can have is returned with its obstacle, unless it was named only as a member of a group.
-    `measured` are the targets that get a fault even if no claim covers it. It is required unless a group has named it.
-    """
-    faults: list[NamedFault] = []
-    for family in expanded_families(named or ()) or ():
-        needs_no_claim = measured if family in (named or ()) else ()
-        attempts = [NamedFault(space.target.name, family, _obstacle(space, family, needs_no_claim)) for space in spaces]
-        for subject in subjects:
-            is_trigger = any(trigger.family == family for trigger in subject.triggers())
-            attempts.append(NamedFault(subject.experiment.plan.target.name, family, "" if is_trigger else _UNCLAIMED))
-        possible = [attempt for attempt in attempts if not attempt.obstacle]
-        faults += possible or (attempts[:1] if family in (named or ()) else [])
-    return list(dict.fromkeys(faults))
-
-
-def _obstacle(space: SearchSpace, family: str, needs_no_claim: Collection[str]) -> str:
-    is_claimed = any(family in regime for regimes in space.regimes.values() for regime in regimes)
-    if not is_claimed and space.target.name not in needs_no_claim:
-        return _UNCLAIMED
-    nodes = space.bounds.nodes or max(Plan.model_fields["nodes"].default, nodes_min(family))
-    return space.refusal(PluginSpec(name=family), nodes)
-
-
-# Finds the claims that no run of a campaign has checked. A campaign does not pass while such a claim remains.
-
-
-def unchecked(required: Iterable[ClaimKey], runs: Iterable[Run], call: int) -> list[ClaimKey]:
-    """Returns the claims that no run of invocation number `call` has judged, and that no earlier run has passed."""
-    checked = {
-        (run.target, run.workload, claim)
-        for run in runs
-        for claim, verdict in run.verdicts.items()
-        if (run.call == call or (run.call < call and verdict is Verdict.PASS))
-        and (verdict is Verdict.FAIL or _can_check(run))
-    }
-    return [key for key in required if key not in checked]
-
-
-def _can_check(run: Run) -> bool:
-    """A first run without faults does not, or a campaign could pass before a claim has met any."""
-    if run.is_measuring:
-        return bool(run.applied) and ((run.is_evidence and run.searches) or has_held(run))
-    return not run.is_in_vain

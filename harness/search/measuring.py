@@ -26,11 +26,13 @@ from splitbrain.harness.search.drafts import (
     within_limits,
     without_backlog,
 )
-from splitbrain.harness.search.effects import Aims, aims_of
+from splitbrain.harness.search.effects import Aims, Effects, aims_of
+from splitbrain.harness.search.experiments import Attempt
 from splitbrain.harness.search.open_sweeps import can_go_first
 from splitbrain.harness.search.plans import plan_of, with_reused_disks
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.readings import Readings, profile_of
+from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import (
     PADDED_MAX,
     RATES,
@@ -87,6 +89,11 @@ class Intent(NamedTuple):
     schedule: str
     claims: Sequence[str]
     aims: Aims
+
+    def recorded(self, run: Run, effects: Effects) -> Run:
+        """Returns a finished run with its schedule and its experiments."""
+        attempt = Attempt.of(0, self.claims, self.aims.counted(effects), effects.rare)
+        return replace(run, schedule=self.schedule, attempt=attempt)
 
 
 class FirstPlan(NamedTuple):

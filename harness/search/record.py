@@ -34,12 +34,12 @@ from splitbrain.harness.plans.inputs import is_recordable
 from splitbrain.harness.search.experiments import AT_CRASH_POINTS, FaultCount, Scope
 from splitbrain.harness.search.recorded_run import RECORD_FILE, Run
 
-# One item of the work that a pass of `splitbrain test` needs.
+# One item of the checklist: the work that a pass needs.
 
 
 @dataclass(frozen=True, slots=True)
 class Essential:
-    """Something that must happen to the system in the runs of `splitbrain test` that pass."""
+    """Something that must happen to the system in runs that pass."""
 
     kind: Literal[
         "first-runs",
@@ -52,6 +52,8 @@ class Essential:
         "claim",
         "deployment",
         "majority",
+        "judged",
+        "injected",
     ]
     text: Text
     """The item in words, without its role."""
@@ -72,6 +74,8 @@ class Essential:
     """The crash points, each with the outcome of a power loss, that the run is to repeat."""
     claim: Text = ""
     """The ID of the claim that must hold in the run, or empty for any."""
+    target: Text = ""
+    """The target that the run must have, or empty for any."""
 
     def to_json(self) -> JsonObject:
         return reading.fields_of(self)

@@ -24,7 +24,7 @@ from splitbrain.harness.documents.campaign_record import (
     always_written,
     safe_text,
 )
-from splitbrain.harness.history.events import EXIT, Property, markers
+from splitbrain.harness.history.events import DEFAULT_CLAIMS, EXIT, Property, markers
 from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.impact.isolation import Reading
 from splitbrain.harness.impact.overload import Ratio
@@ -222,6 +222,12 @@ class Run:
         if not self.is_measuring or self.verdict in (Verdict.FAIL, Verdict.ERROR):
             return True
         return self.searches and (self.verdict is Verdict.PASS or self.is_outage)
+
+    @property
+    def is_decided(self) -> bool:
+        """Whether a claim was judged. A default claim alone is too little: it may hold if nothing is served."""
+        passed = (claim for claim, verdict in self.verdicts.items() if verdict is Verdict.PASS)
+        return self.verdict in (Verdict.PASS, Verdict.FAIL) or any(claim not in DEFAULT_CLAIMS for claim in passed)
 
     @property
     def is_unexplained_outage(self) -> bool:

@@ -9,6 +9,7 @@ Where they fall short of a database's ideals, it also checks for lost writes.
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import chain, zip_longest
 from math import ceil
 
 from splitbrain.harness.basics import plugins
@@ -23,6 +24,7 @@ from splitbrain.harness.plans.factories import make, offer_of
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search import scripts, situations
 from splitbrain.harness.search.candidates import claimed_families
+from splitbrain.harness.search.goals import Errand, Row, Seeds, Table
 from splitbrain.harness.search.ideals import Standards
 from splitbrain.harness.search.plans import with_reused_disks
 from splitbrain.harness.search.profile import Profile
@@ -111,13 +113,11 @@ class Tour:
         needed = [situation for situation in possible if self.has_scripts or situation.family in unclaimed]
         return sorted(needed, key=lambda situation: situation.family in unclaimed)
 
-    def failovers(self, profile: Profile) -> list[Situation]:
-        """Returns the situations that precede the search. Without replicas, each would wait for a failover in vain."""
+    def precedes_search(self, situation: Situation, profile: Profile) -> bool:
+        """Those about a database's primary do. Without replicas, each would wait for a failover in vain."""
         may_have_replicas = profile.groups != () or profile.failover_ending is not None
-        if not (self.space.is_database and may_have_replicas and self.has_scripts):
-            return []
-        about_primary = [situation for situation in self.situations() if situation in situations.FAILOVERS]
-        return [situation for situation in about_primary if self._awaits_failover(situation)]
+        is_about_primary = situation in situations.FAILOVERS and self._awaits_failover(situation)
+        return self.space.is_database and may_have_replicas and self.has_scripts and is_about_primary
 
     def obstacle(self, situation: Situation) -> str:
         """Returns the reason why the campaign cannot have a situation, or "" if it can."""
@@ -232,68 +232,26 @@ def _after_start_s(situation: Situation, profile: Profile) -> float:
     return situation.lasts_s + recovery_s + _AFTERWARDS_S
 
 
-@dataclass(slots=True)
-class _Stop:
-    """A situation of one target, and the number of its runs that have begun."""
-
-    tour: Tour
-    situation: Situation
-    runs: int
-
-
-class SituationSurvey:
-    """Gives the situations a share of the runs of one invocation. The one with the fewest runs is next."""
-
-    def __init__(self, tours: Sequence[Tour], profiles: Mapping[str, Profile], earlier: Sequence[Run]) -> None:
-        self._profiles = profiles
-        self._begun = 0
-        self._first_runs = 0
-        self._has_claimed_faults = any(claimed_families(tour.space) for tour in tours)
-        of_targets = [[_stop(tour, situation, earlier) for situation in tour.situations()] for tour in tours]
-        places = sorted((place, number) for number, stops in enumerate(of_targets) for place in range(len(stops)))
-        self._stops = [of_targets[number][place] for place, number in places]
-        if not any(stop.situation.family for stop in self._stops):  # the search has enough runs without faults
-            self._stops = []
-
-    def due(self, seeded_runs: int) -> Plan | None:
-        """Returns the next plan, if the invocation's runs with seeds have left room for it. See `begin`."""
-        if not self._stops:
-            return None
-        stop = self._next()
-        first, later = _FIRST_SHARE, _LATER_SHARE
-        if not self._has_claimed_faults:
-            first, later, seeded_runs = _UNCLAIMED_FIRST_SHARE, _UNCLAIMED_LATER_SHARE, seeded_runs + 1
-        first_runs = self._first_runs + (not stop.runs)
-        later_runs = self._begun + 1 - first_runs
-        if first_runs / first + later_runs / later > seeded_runs:
-            return None
-        return stop.tour.plan(stop.situation, self._profiles.get(stop.tour.target) or Profile(), stop.runs)
-
-    def begin(self) -> None:
-        """Counts the run of the plan that is due."""
-        stop = self._next()
-        self._begun += 1
-        self._first_runs += not stop.runs
-        stop.runs += 1
-
-    def _next(self) -> _Stop:
-        return min(self._stops, key=lambda stop: stop.runs)
+def table(tours: Sequence[Tour], profiles: Mapping[str, Profile], earlier: Sequence[Run], seeds: Seeds) -> Table:
+    """Returns the goal that fills the table of situations. The targets take turns."""
+    of_targets = [[(tour, situation) for situation in tour.situations()] for tour in tours]
+    stops = list(filter(None, chain.from_iterable(zip_longest(*of_targets))))
+    if not any(situation.family for _, situation in stops):  # the search has enough runs without faults
+        stops = []
+    rows = [_row(tour, situation, profiles.get(tour.target) or Profile(), earlier) for tour, situation in stops]
+    if any(claimed_families(tour.space) for tour in tours):
+        return Table(rows, seeds, _FIRST_SHARE, _LATER_SHARE)
+    return Table(rows, seeds, _UNCLAIMED_FIRST_SHARE, _UNCLAIMED_LATER_SHARE, lead=1)
 
 
-def failover_plans(tours: Sequence[Tour], profiles: Mapping[str, Profile], earlier: Sequence[Run]) -> list[Plan]:
-    """Returns a plan for each row about the primary of a replicated database that has had no run of its own yet."""
-    plans = []
-    for tour in tours:
-        profile = profiles.get(tour.target) or Profile()
-        stops = [_stop(tour, situation, earlier) for situation in tour.failovers(profile)]
-        plans += [tour.plan(stop.situation, profile, turn=0) for stop in stops if not stop.runs]
-    return plans
-
-
-def _stop(tour: Tour, situation: Situation, earlier: Sequence[Run]) -> _Stop:
+def _row(tour: Tour, situation: Situation, profile: Profile, earlier: Sequence[Run]) -> Row:
     """Counts a situation's earlier runs. A run that measured the failover may have been one."""
     key = tour.target, tour.workload, situation.families
     alike = (run for run in earlier if (run.target, run.workload, run.nemeses) == key)
     # A run whose fault had no effect has no situation. It counts too, or it would be repeated for ever.
     own = [run for run in alike if run.schedule == SCHEDULE or (run.is_controlled and situation.awaits_failover)]
-    return _Stop(tour, situation, sum(run.situation in (situation.name, "") for run in own))
+    return Row(
+        errand=lambda turn: Errand(tour.plan(situation, profile, turn), SCHEDULE),
+        runs=sum(run.situation in (situation.name, "") for run in own),
+        opening_runs=int(tour.precedes_search(situation, profile)),
+    )

@@ -10,9 +10,7 @@ from math import ceil
 from random import Random
 from signal import SIGTERM
 
-from splitbrain.harness.basics.plugins import claim_in_words
-from splitbrain.harness.campaign.coverage import family_in_words
-from splitbrain.harness.campaign.essentials.evidence import has_hit, has_place
+from splitbrain.harness.basics.plugins import claim_in_words, family_in_words
 from splitbrain.harness.campaign.essentials.plans import CONTENTION, RESTART_WITH_TRAITS, TOTAL_LOSS, is_possible
 from splitbrain.harness.contracts.aimed_faults import WHOLE, is_in_start
 from splitbrain.harness.contracts.checker import Claim
@@ -23,8 +21,9 @@ from splitbrain.harness.history.faults import covers
 from splitbrain.harness.plans.factories import make
 from splitbrain.harness.search import load_traits
 from splitbrain.harness.search.candidates import claimed_families
-from splitbrain.harness.search.chooser import required_claims
+from splitbrain.harness.search.demands import required_claims
 from splitbrain.harness.search.deployment_schedules import NEW_ADDRESS, ONE_PROCESS
+from splitbrain.harness.search.evidence import has_hit, has_place
 from splitbrain.harness.search.measuring import workloads_of
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import FIRST_RUNS, Essential

@@ -5,9 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.campaign.results import verdict_of
+from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.recorded_run import Failure, Run
 
 PASS, FAIL, UNSURE, ERROR = Verdict.PASS, Verdict.FAIL, Verdict.INCONCLUSIVE, Verdict.ERROR
+
+
+def verdict_on(runs: list[Run]) -> Verdict:
+    """The verdict of a campaign whose checklist is empty."""
+    return verdict_of(Record(runs=tuple(runs)), 0)
 
 
 def ran(seed: int = 1, verdict: Verdict = PASS, **fields: Any) -> Run:

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from splitbrain.harness.campaign.coverage import family_in_words
+from splitbrain.harness.basics.plugins import family_in_words
 from splitbrain.harness.campaign.recording import record_of_build
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.search.experiments import Disturbance, Place
@@ -119,7 +119,6 @@ def check_outputs(seed: int, tmp_path: Path) -> None:
 
     assert faults_in(rows["untried"]).isdisjoint(tried | missing)
     assert held.isdisjoint(claims_in(rows["untried"]) | claims_in(rows["because"]))
-    assert not any(f"not injected: raft: {family}" in rows["because"] for family in tried)
     assert not any(f"some {family_in_words(family)}" not in rows["tried"] for family in tried & missing)
     assert not (screen.startswith("✓ pass") and (missing or rows["because"]))
     assert not (screen.startswith("✓ pass") and any(run.is_outage for run in runs))
@@ -134,11 +133,9 @@ def check_outputs(seed: int, tmp_path: Path) -> None:
     summary = [row.text.strip() for row in parse(page).one("section", id="summary").all("div", class_="row")]
     for label in ("passed", "tried", "untried", "missing"):
         assert " ".join(rows[label].split()) in " ".join(summary), label
-    obstacles = " ".join(row for row in summary if re.search("not injected|not checked|no fault:", row))
     assert tried | failed == set(FAMILIES).difference(*(gap["faults"] for gap in gaps if gap["kind"] == "fault"))
     passed = {family for run in runs if run.verdict is PASS for family in run.applied}
-    assert not any(f"not injected: raft: {family}: " in obstacles for family in passed)
-    assert all("did not pass" in fault["why"] for fault in found["uninjected"] if fault["family"] in tried)
+    assert passed.isdisjoint(fault["family"] for fault in found["uninjected"])
     judged = {one["claim"] for one in found["experiments"]["raft"]["each"] if one["family"] and one["passed"]}
-    assert judged.isdisjoint(claims_in(rows["untried"]) | claims_in(obstacles))
-    assert not (tried and "no fault:" in obstacles)
+    assert judged.isdisjoint(claims_in(rows["untried"]))
+    assert not (tried and found["undisturbed"])

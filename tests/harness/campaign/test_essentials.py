@@ -16,14 +16,14 @@ from splitbrain.harness.basics.process import Cost
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.campaign.coverage import one_line
 from splitbrain.harness.campaign.essentials.checklist import checklist
-from splitbrain.harness.campaign.essentials.evidence import is_done
 from splitbrain.harness.campaign.essentials.plans import plans_for_missing
 from splitbrain.harness.campaign.phases import do_essentials
 from splitbrain.harness.campaign.progress import CampaignProgress
 from splitbrain.harness.campaign.results import verdict_of
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search import load_traits
-from splitbrain.harness.search.chooser import first_claims
+from splitbrain.harness.search.demands import first_claims
+from splitbrain.harness.search.evidence import is_done
 from splitbrain.harness.search.experiments import Attempt, Disturbance, FaultCount, Place, PlaceKind
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.record import FIRST_RUNS, Call, Essential, Record, Recorder
@@ -281,9 +281,9 @@ def test_the_work_ends_without_progress(verdict: Any, runs_max: int, rounds: int
     seeds, ended = [], []
 
     def measure(planned: list, *_: Any) -> None:
-        seeds.extend(plan.seed for plan in planned)
+        seeds.extend(errand.plan.seed for errand in planned)
         run = ran(verdict=verdict, schedule="one-family", nemeses=("pause",), doubt="it met no request")
-        ended.extend([run][:runs_max])
+        ended.extend(([run] * len(planned))[:runs_max])
 
     with Recorder(tmp_path, "shop") as recorder:
         recorder.append({"call": {"at_s": 0, "targets": ["shop"], "from_seed": 1}})

@@ -68,7 +68,7 @@ def test_silent_crashes_without_a_kind_of_fault_in_common_are_distinct() -> None
 
 def test_a_measuring_run_counts_only_if_it_fails() -> None:
     call = Call(1.0, ("raft",), 1, claims=(("raft", "register", "held"),))
-    record = Record((call,), (ran(1, is_measuring=True),))
+    record = Record((call,), (ran(1, is_measuring=True, applied=()),))
     found = document("x", record, 0, 1.0)
     assert (found["verdict"], found["runs"], found["measuring"]["runs"], found["claims"]) == ("inconclusive", 0, 1, [])
     assert (len(found["unchecked"]), next(record.seeds())) == (1, 1)

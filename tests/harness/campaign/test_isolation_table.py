@@ -2,7 +2,7 @@
 
 import json
 from dataclasses import replace
-from itertools import pairwise
+from itertools import count, pairwise
 from pathlib import Path
 
 import pytest
@@ -19,6 +19,7 @@ from splitbrain.harness.campaign.isolation import (
 )
 from splitbrain.harness.impact.isolation import ISOLATION_MODELS, Reading
 from splitbrain.harness.plans.plan import PluginSpec
+from splitbrain.harness.search.goals import Seeds
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import Bounds, menu
@@ -110,5 +111,5 @@ def test_the_write_up_keeps_text_from_the_record_as_text(tmp_path: Path) -> None
 def test_a_bundled_database_has_one_row_and_leaves_every_seed_to_the_search() -> None:
     survey = Survey([menu(PluginSpec(name="postgresql", options={"isolation": "repeatable-read"}), Bounds())])
     assert survey.rows == {"postgresql": ["repeatable-read"]}
-    assert not survey.claims() and not any(map(survey.due, range(30)))
+    assert not survey.claims() and not any(survey.table({}, Seeds(count())).due([]))
     assert not Survey([menu(PluginSpec(name="raft"), Bounds())]).rows

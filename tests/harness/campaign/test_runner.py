@@ -13,11 +13,13 @@ from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, Violati
 from splitbrain.harness.batch.pool import Done, Pool
 from splitbrain.harness.campaign.results import findings
 from splitbrain.harness.campaign.runner import Settings, running
+from splitbrain.harness.campaign.seeded_search import SeededSearch
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search.candidates import accounts
 from splitbrain.harness.search.chooser import Chooser
 from splitbrain.harness.search.effects import AppliedFault, Effects
 from splitbrain.harness.search.experiments import Place
+from splitbrain.harness.search.goals import Errand, Seeds
 from splitbrain.harness.search.record import Record, Recorder
 from tests.harness.search.searching import space_claiming
 
@@ -73,12 +75,16 @@ class Scripted(Pool):
         yield self._done.pop()
 
 
+def search(runner, first_seed, choice):
+    runner.pursue(SeededSearch(choice, Seeds(count(first_seed), runner.settings.runs_max), runner.ended))
+
+
 def campaign(folder: Path, measured: tuple[int, ...] = (), **limits: Any) -> tuple[Record, Scripted]:
     pool = Scripted()
     with Recorder(folder, "x") as recorder:
         with running([], recorder, Settings(folder, 1, pool=lambda _: pool, **limits), lambda *_: None) as runner:
-            runner.measure([Cycle().plan(seed) for seed in measured], lambda _: None)  # type: ignore[arg-type, return-value]
-            runner.search(count(0), Cycle())
+            runner.measure(list(map(Errand, [Cycle().plan(seed) for seed in measured])))
+            search(runner, 0, Cycle())
         return recorder.read(), pool
 
 
@@ -100,7 +106,7 @@ def test_a_plan_that_does_not_fit_is_passed_over(tmp_path: Path) -> None:
     short, long = (Plan.build({"target": "raft", "time": time_s}) for time_s in (10, 100))
     settings = Settings(tmp_path, 1, pool=lambda _: pool, cpu_budget_s=35)
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
-        runner.measure([short, long, short], None)
+        runner.measure(list(map(Errand, [short, long, short])))
         assert runner.budget.fits(short) and not runner.budget.fits(long)
     assert [plan.time for plan in pool.plans] == [10, 10]
 
@@ -109,9 +115,9 @@ def test_an_abandoned_run_does_not_end_a_campaign_that_has_budget_left(tmp_path:
     pool = Scripted(workers=16)  # the first runs get too small a share of the budget
     settings = Settings(tmp_path, 16, pool=lambda _: pool, cpu_budget_s=100)
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
-        runner.measure([Cycle().plan(0)], None)
+        runner.measure(list(map(Errand, [Cycle().plan(0)])))
         assert (len(pool.plans), runner.ended) == (1, [])
-        runner.search(count(0), Cycle())
+        search(runner, 0, Cycle())
     assert runner.ended and pool.cpu_s <= 100
 
 
@@ -121,7 +127,7 @@ def test_the_given_recovery_time_follows_a_quiet_time(tmp_path: Path, given_s: f
     plans = [Plan.build({"target": "raft", "settle": settle_s, "recovery": settle_s + 60}) for settle_s in (3, 630)]
     settings = Settings(tmp_path, 1, pool=lambda _: pool, recovery_s=given_s)
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
-        runner.measure(plans, lambda _: None)  # type: ignore[arg-type, return-value]
+        runner.measure(list(map(Errand, plans)))
     assert [plan.recovery for plan in pool.plans] == expected
 
 
@@ -139,7 +145,7 @@ def test_a_run_whose_fault_had_no_effect_is_replaced(tmp_path: Path) -> None:
     pool = InVain()
     settings = Settings(tmp_path, 1, 2, pool=lambda _: pool)
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
-        runner.search(count(3), Cycle())
+        search(runner, 3, Cycle())
     assert [plan.families[0] for plan in pool.plans] == ["clock", "pause", "power"]
 
 
@@ -163,7 +169,7 @@ def test_a_fault_with_only_undecided_runs_is_repeated_a_few_times(tmp_path, unde
     pool = Unserved(undecided)
     settings = Settings(tmp_path, 1, 2, pool=lambda _: pool)
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
-        runner.search(count(3), Cycle())
+        search(runner, 3, Cycle())
     assert [plan.families[0] for plan in pool.plans] == ["clock", *["pause"] * pauses]
 
 
@@ -182,7 +188,7 @@ def test_each_run_is_recorded_with_its_schedule_and_its_experiments(tmp_path: Pa
     with Recorder(tmp_path, "x") as recorder:
         settings = Settings(tmp_path, 1, runs_max=12, pool=lambda _: Scripted())
         with running([space], recorder, settings, lambda *_: None) as runner:
-            runner.search(count(1), Chooser([space]))
+            search(runner, 1, Chooser([space]))
         runs = recorder.read().runs
     assert [run.seed for run in runs] == list(range(1, 13))
     assert all(run.schedule and run.attempt and run.attempt.claims == ("linearizable",) for run in runs)

@@ -16,6 +16,7 @@ from splitbrain.harness.gate.plans import Purpose
 from splitbrain.harness.gate.scheduler import Settings, status_of
 from splitbrain.harness.gate.series import plan_to_execute, series_of
 from splitbrain.harness.plans.experiment import resolve
+from tests.harness.gate.observed import observed
 
 TODAY = date(2027, 1, 15)
 FAULTS = ["partition", "kill", "pause"]
@@ -43,7 +44,8 @@ def play(tmp_path):
             elif running:
                 started = running.pop(random.randrange(len(running)))
                 judged = Judged("linearizable", False, verdict_of(started.planned), "a reason")
-                started.series.end(started, JudgedRun(started.planned.seed, (judged,), "", "", 1, 1.0, 1.0))
+                applied, seen = tuple(started.planned.plan.families), observed(started.planned)
+                started.series.end(started, JudgedRun(started.planned.seed, (judged,), "", "", 1, 1, 1, applied, seen))
         assert not standing.wants
         return standing, runs
 
@@ -69,6 +71,18 @@ def test_an_open_claim_is_searched_within_its_faults(play):
     assert (standing.verdict, standing.bound) == (Verdict.PASS, None)
     assert "; tried " in standing.why
     assert "confidence" not in standing.why
+
+
+@pytest.mark.system
+def test_a_claim_does_not_pass_without_its_essentials(play):
+    def verdict_of(run):
+        return Verdict.INCONCLUSIVE if run.intent and "kill" in run.plan.families else Verdict.PASS
+
+    standing, runs = play(verdict_of, nemeses=["kill"])
+    assert (standing.verdict, standing.clean >= standing.case.wanted) == (Verdict.INCONCLUSIVE, True)
+    assert standing.why.startswith("no passing run had a kill; a reason; ")
+    assert play(verdict_of, workers=4, nemeses=["kill"])[1] == runs
+    assert play(verdict_of, nemeses=["kill"], seeds=2)[0].verdict is Verdict.PASS
 
 
 def test_a_short_search_says_what_it_has_not_tried(play):

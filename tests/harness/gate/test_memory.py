@@ -25,6 +25,7 @@ from splitbrain.harness.gate.wording import earlier_failure
 from splitbrain.harness.history.events import COMMAND, Property
 from splitbrain.harness.plans.plan import Plan
 from tests.harness.documents.declared import assert_declared
+from tests.harness.gate.observed import observed
 from tests.support.tiers import examples, needs
 
 HISTORIES = examples(3, 60)
@@ -92,7 +93,7 @@ class Builder(Pool):
         tag, plan, expects = self._running.pop(self._next_to_end())
         judged = (self._build.run(plan, expects),) * len(expects)
         has_faults = tag.tag.planned.purpose.name in ("REPLAY", "WRITTEN")
-        seen = list(map(fault, plan.families)) if has_faults else None
+        seen = list(map(fault, plan.families)) if has_faults else observed(tag.tag.planned)
         yield Done(tag, JudgedRun(plan.seed, judged, "", "", 1, 1.0, 1.0, seen=seen, properties=(SUITE,), cpu_s=1.0))
 
 

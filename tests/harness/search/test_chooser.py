@@ -48,7 +48,9 @@ def test_a_resumed_campaign_has_the_plans_of_an_uninterrupted_one(finished: list
     whole = played(spaces, range(1, 40), by_chance)
     stored = [Run.from_json(json.loads(json.dumps(whole[seed][1].to_json())), 0) for seed in reversed(finished)]
     rest = [seed for seed in whole if seed not in finished]
-    assert played(spaces, rest, by_chance, workers=3, earlier=stored, call=1) == {seed: whole[seed] for seed in rest}
+    assert played(spaces, rest, by_chance, workers=3, earlier=stored, counted=stored) == {
+        seed: whole[seed] for seed in rest
+    }
 
 
 @pytest.mark.system

@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign import phases
+from splitbrain.harness.campaign import profiles as campaign_profiles
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan, PluginSpec
@@ -231,10 +231,10 @@ def test_a_profile_is_measured_again_when_the_services_have_changed(tmp_path: Pa
     before = application("db")
     profile = Profile(dependencies=(RoleDependency(caller="web", callee="db"),))
     old = {"target": before.target.name, "bounds": before.bounds.to_json(), "measured": profile.to_json()}
-    new = old | {"settings": phases._settings(before)}
+    new = old | {"settings": campaign_profiles._settings(before)}
 
     def is_reused(line: dict[str, Any], offered: SearchSpace) -> bool:
-        return bool(phases.stored_profiles([offered], Record(profiles=(line,))))
+        return bool(campaign_profiles.stored_profiles([offered], Record(profiles=(line,))))
 
     assert is_reused(new, application("db")) and is_reused(old, application("db"))
     assert not is_reused(new, application("store")) and not is_reused(old, application("store"))

@@ -7,7 +7,7 @@ import pytest
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.plans.plan import PluginSpec
-from splitbrain.harness.search.chooser import named_faults
+from splitbrain.harness.search.demands import named_faults
 from splitbrain.harness.search.record import Call, NamedFault, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import Bounds, menu
@@ -29,7 +29,9 @@ def paused(verdict: Any = PASS, **fields: Any) -> Run:
 def test_the_summary_names_the_fault_and_what_to_do() -> None:
     found = answer(ran(1, PASS))
     assert (found["verdict"], found["exit_code"]) == ("inconclusive", 3)
-    assert "not injected: raft: pause: the search ended before its turn: continue" in campaign_screen(found)
+    assert "missing  pauses\n" in campaign_screen(found)
+    assert "repeat the command, which begins with what is missing" in campaign_screen(found)
+    assert [fault["family"] for fault in found["uninjected"]] == ["pause"]
 
 
 @pytest.mark.parametrize(
@@ -38,7 +40,7 @@ def test_the_summary_names_the_fault_and_what_to_do() -> None:
         ((ran(1, PASS), paused()), "pass"),
         ((paused(), ran(3, PASS, call=1)), "pass"),
         ((paused(UNSURE), ran(3, PASS, call=1)), "inconclusive"),
-        ((paused(is_measuring=True), ran(3, PASS)), "inconclusive"),
+        ((paused(UNSURE, is_measuring=True), ran(3, PASS)), "inconclusive"),
         ((paused(target="paxos"), ran(3, PASS)), "inconclusive"),
         ((ran(1, PASS), paused(applied=())), "inconclusive"),
         ((ran(1, FAIL),), "fail"),

@@ -12,7 +12,7 @@ from splitbrain.harness.basics.errors import ClusterError, Unsupported
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Job, Keep, execute
-from splitbrain.harness.campaign import phases
+from splitbrain.harness.campaign import profiles as campaign_profiles
 from splitbrain.harness.campaign.runner import Settings, running
 from splitbrain.harness.history.operation import PHASE, Operation, Type
 from splitbrain.harness.plans.experiment import resolve
@@ -153,7 +153,7 @@ def test_each_first_run_but_the_first_has_an_estimate(tmp_path: Path) -> None:
 
     runner = SimpleNamespace(measure=measure, has_mistake=False)
     with Recorder(tmp_path, "raft") as recorder:
-        phases.completed_profiles([SETS], recorder, runner, first_seed=1)
+        campaign_profiles.completed_profiles([SETS], recorder, runner, first_seed=1)
     assert costs[0] is None and costs[1:] and all(costs[1:])
 
 
@@ -182,10 +182,11 @@ def test_a_system_that_syncs_loses_the_unsynced_files_of_its_first_start(tmp_pat
 def test_a_trial_whose_replies_cannot_be_read_has_a_result_unlike_one_that_broke(tmp_path: Path, monkeypatch) -> None:
     plan = rehearsal_plan(SETS, "set", 1).plan
     failures = [Unsupported("none of 5 responses held a result"), ClusterError("the disk is full")]
-    ended = [
-        (Job(plan, tag=place), JudgedRun(1, (), "", "", 0, 0, 0, error=error)) for place, error in enumerate(failures)
-    ]
+
+    def results(jobs):
+        return ((next(jobs), JudgedRun(1, (), "", "", 0, 0, 0, error=error)) for error in failures)
+
     rejected = Readings(SETS.system_with(1), is_flawless=False, wall_s=0)
     with Recorder(tmp_path, "sets") as recorder, running([SETS], recorder, Settings(tmp_path, 1), print) as runner:
-        monkeypatch.setattr(runner, "_each", lambda *_: ended)
+        monkeypatch.setattr(runner, "_results", results)
         assert runner.try_out([plan, plan], Instruments, rejected) == [rejected, None]

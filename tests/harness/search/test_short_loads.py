@@ -12,7 +12,6 @@ import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign.results import verdict
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.plans.script import Entry
@@ -23,7 +22,7 @@ from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.space import SearchSpace
 from splitbrain.harness.verdicts.rule import Coverage, FamilyCoverage, gaps
-from tests.harness.campaign.runs import PASS, UNSURE, ran
+from tests.harness.campaign.runs import PASS, UNSURE, ran, verdict_on
 from tests.harness.search.planning import described, first_plans, plans_named
 from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
@@ -162,6 +161,6 @@ def test_a_run_that_has_missed_the_load_does_not_prevent_a_pass() -> None:
     undecided = ran(2, UNSURE, **paused)
     missed = replace(undecided, has_missed_load=True)
     assert Run.from_json(missed.to_json(), 0) == missed
-    assert verdict([ran(1), undecided], 0) is UNSURE
-    assert verdict([ran(1), missed], 0) is PASS
-    assert verdict([missed], 0) is UNSURE
+    assert verdict_on([ran(1), undecided]) is UNSURE
+    assert verdict_on([ran(1), missed]) is PASS
+    assert verdict_on([missed]) is UNSURE

@@ -10,8 +10,8 @@ import pytest
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import Judged
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign.results import verdict
 from splitbrain.harness.search.recorded_run import Run
+from tests.harness.campaign.runs import verdict_on
 from tests.harness.gate.test_case_status import CLEAN, UNSURE, after, standing
 
 
@@ -22,14 +22,14 @@ def run(family: str, result: Verdict, **fields: Any) -> Run:
 
 def test_a_campaign_needs_a_pass_with_each_kind_of_fault() -> None:
     runs = [run("pause", Verdict.PASS), run("kill", Verdict.INCONCLUSIVE)]
-    assert verdict(runs, 0) is Verdict.INCONCLUSIVE
-    assert verdict([*runs, run("kill", Verdict.PASS)], 0) is Verdict.PASS
+    assert verdict_on(runs) is Verdict.INCONCLUSIVE
+    assert verdict_on([*runs, run("kill", Verdict.PASS)]) is Verdict.PASS
 
 
 def test_a_campaign_with_an_outage_does_not_pass() -> None:
     outage = run("kill", Verdict.INCONCLUSIVE, is_outage=True, doubt="no write succeeded after kill-1")
     assert Run.from_json(json.loads(json.dumps(outage.to_json())), 0) == outage
-    assert verdict([run("kill", Verdict.PASS), outage], 0) is Verdict.INCONCLUSIVE
+    assert verdict_on([run("kill", Verdict.PASS), outage]) is Verdict.INCONCLUSIVE
 
 
 def test_a_campaign_saves_an_outage_but_not_a_thin_run() -> None:

@@ -1,26 +1,34 @@
 """Which situations get runs, in which order, and with what share of a campaign."""
 
 from dataclasses import replace
+from itertools import count
 from unittest.mock import patch
 
 from splitbrain.harness.contracts.checker import NO_CLAIM
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
+from splitbrain.harness.search.goals import Seeds
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.situations import ROWS
 from splitbrain.harness.search.space import Bounds
-from splitbrain.harness.search.survey import SituationSurvey, Tour, failover_plans
+from splitbrain.harness.search.survey import Tour, table
 from tests.harness.search.searching import space_claiming
 
 
 def plans_of(claimed: str, seeds: int, families: tuple[str, ...] | None = None, **bounds) -> list[Plan]:
     """The plans that a campaign of so many seeds gives the situations."""
     space = space_claiming(Bounds(**bounds), linearizable=claimed)
-    survey, plans = SituationSurvey([Tour.of(space, families)], {}, []), []
-    for seeded in range(seeds + 1):
-        while plan := survey.due(seeded):
-            survey.begin()
-            plans.append(plan)
+    return plans_of_table(Tour.of(space, families), Profile(), seeds)
+
+
+def plans_of_table(tour, profile, seed_count):
+    seeds, plans = Seeds(count()), []
+    goal = table([tour], {tour.target: profile}, [], seeds)
+    for _ in range(seed_count + 1):
+        while errand := next(goal.due([]), None):
+            goal.begin(errand)
+            plans.append(errand.plan)
+        seeds.take()
     return plans
 
 
@@ -58,7 +66,7 @@ def test_every_fault_waits_until_real_programs_have_settled() -> None:
 def test_only_a_replicated_database_has_its_failovers_before_the_search() -> None:
     def families(bounds: Bounds, profile: Profile, *, is_database: bool = True) -> list[str]:
         space = replace(space_claiming(bounds, linearizable="kill pause partition"), is_database=is_database)
-        plans = failover_plans([Tour.of(space, bounds.families)], {space.target.name: profile}, [])
+        plans = plans_of_table(Tour.of(space, bounds.families), profile, 0)
         return [family for plan in plans for family in plan.families]
 
     replicated = Profile(groups=(("",),))

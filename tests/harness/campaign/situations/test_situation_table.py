@@ -181,4 +181,4 @@ def test_a_campaign_without_a_fault_passes_only_on_request(
     answer = document("nightly", record, 0, 1.0)
     draw(outline(answer, Invocation(Path("runs"))))
     assert answer["verdict"] == verdict
-    assert ("no fault has taken effect" in capsys.readouterr().out) == (verdict != "pass")
+    assert ("missing  any fault that takes effect" in capsys.readouterr().out) == (verdict != "pass")

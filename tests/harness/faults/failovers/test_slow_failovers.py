@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.judged_run import Keep
-from splitbrain.harness.campaign import phases
+from splitbrain.harness.campaign import profiles as campaign_profiles
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.clusters.programs.cluster import ProgramsCluster
 from splitbrain.harness.contracts.checker import NO_CLAIM, Claim
@@ -127,7 +127,7 @@ def test_the_profile_of_an_earlier_release_is_measured_again() -> None:
     earlier = {name: value for name, value in current.items() if name not in ("failover_ending", "no_failover")}
     for document, is_used in ((current, True), (earlier, False)):
         record = Record(profiles=[{"target": STORE, "bounds": space.bounds.to_json(), "measured": document}])
-        assert bool(phases.stored_profiles([space], record)) == is_used
+        assert bool(campaign_profiles.stored_profiles([space], record)) == is_used
 
 
 @pytest.mark.system

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from splitbrain import Verdict
-from splitbrain.harness.campaign.phases import subjects_of
+from splitbrain.harness.campaign.overloading import subjects_of
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.search.candidates import any_plan

@@ -1,70 +1,23 @@
 # mypy: disallow-any-explicit
-"""Says which essentials the runs of a record have done.
+"""Says which items of the checklist some runs have done.
 
-A fault counts only if it took effect at the essential's place, in a run that passed. The pass rule ensures that the
-system served requests in that run, and recovered.
+A fault counts only if it took effect at the item's place, in a run that passed. The pass rule ensures that the
+system served requests in that run, and recovered. The items that name no place (`demands`) need less.
 """
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.campaign.recording import record_of_build
 from splitbrain.harness.contracts.abilities import CLIENTS
 from splitbrain.harness.contracts.aimed_faults import is_in_start
-from splitbrain.harness.documents.campaign import EssentialDocument
 from splitbrain.harness.search.candidates import Outcome, outcomes
 from splitbrain.harness.search.deployment_schedules import VARIANTS_IN_WORDS
 from splitbrain.harness.search.experiments import Disturbance, PlaceKind
-from splitbrain.harness.search.record import Essential, Record
+from splitbrain.harness.search.record import Essential
 from splitbrain.harness.search.recorded_run import Run
 
 _SWEEPS = ("crash-points", "lost-replies", "lost-requests")
-
-
-def essential_documents(record: Record, call: int) -> list[EssentialDocument]:
-    """Returns the items of `essentials` in the JSON document of invocation number `call`."""
-    essentials = record.calls[call].essentials if call < len(record.calls) else ()
-    runs = counted_runs(record, call) if essentials else ()
-    return [_document(essential, is_done(essential, runs)) for essential in essentials]
-
-
-def _document(essential: Essential, done: bool) -> EssentialDocument:
-    document: EssentialDocument = {
-        "text": essential.text,
-        "family": essential.family,
-        "role": essential.role,
-        "is_done": done,
-        "obstacle": "" if done else essential.obstacle,  # the search may have done it later
-    }
-    return document | {"claim": essential.claim} if essential.claim else document
-
-
-def are_essentials_done(record: Record, call: int) -> bool:
-    """Returns whether no essential of invocation number `call` is missing."""
-    return all(essential["is_done"] for essential in essential_documents(record, call))
-
-
-def counted_runs(record: Record, call: int) -> list[Run]:
-    """Returns the runs that count for an invocation: those of its build, and with its cluster and other options.
-
-    A real cluster does not reveal a change of its programs. There, the list begins anew once it has had a result.
-    """
-    bounds = record.calls[call].bounds
-    build = record_of_build(record, call).runs
-    counted: list[Run] = []
-    for number, invocation in enumerate(record.calls[: call + 1]):
-        if invocation.bounds != bounds:
-            continue
-        counted += [run for run in build if run.call == number]
-        if number < call and bounds.get("cluster", "sim") != "sim" and _has_result(invocation.essentials, counted):
-            counted = []
-    return counted
-
-
-def _has_result(essentials: Iterable[Essential], runs: Sequence[Run]) -> bool:
-    has_found_something = any(run.failures or run.is_unexplained_outage for run in runs)
-    return has_found_something or all(is_done(essential, runs) for essential in essentials)
 
 
 def is_done(essential: Essential, runs: Sequence[Run]) -> bool:
@@ -73,6 +26,9 @@ def is_done(essential: Essential, runs: Sequence[Run]) -> bool:
 
 def hits_needed(essential: Essential, runs: Sequence[Run]) -> int:
     """Returns how many more hits an essential needs. A sweep needs none once it has hit all that it has seen."""
+    runs = [run for run in runs if essential.target in ("", run.target) and essential.workload in ("", run.workload)]
+    if essential.kind in ("judged", "injected"):
+        return int(not any(_meets_demand(essential, run) for run in runs))
     hits: Counter[Disturbance] = Counter()
     for run in runs:
         hits.update(_judged_hits(essential, run))
@@ -93,11 +49,20 @@ def has_hit(essential: Essential, runs: Iterable[Run]) -> bool:
     return any(count.times and _is_instance(essential, count.disturbance) for count in counts)
 
 
+def _meets_demand(demand: Essential, run: Run) -> bool:
+    """A first run without faults judges nothing, or a campaign could pass before a claim has met any."""
+    if demand.family and demand.family not in run.applied:
+        return False
+    if demand.kind == "injected":
+        return (bool(run.applied) or run.has_own_faults) and (run.is_decided or not run.claims)
+    if run.is_in_vain or (run.is_measuring and not (run.failures or (run.applied and run.verdict is Verdict.PASS))):
+        return False
+    return run.verdicts.get(demand.claim) in (Verdict.PASS, Verdict.FAIL) if demand.claim else run.is_decided
+
+
 def _judged_hits(essential: Essential, run: Run) -> dict[Disturbance, int]:
     """Returns how often a passing run has hit each place of an essential that it has seen."""
-    if run.verdict is not Verdict.PASS or essential.workload not in ("", run.workload):
-        return {}
-    if not set(essential.traits).issubset(run.traits):
+    if run.verdict is not Verdict.PASS or not set(essential.traits).issubset(run.traits):
         return {}
     held = (experiment for experiment, outcome in outcomes(run) if outcome is Outcome.PASSED)
     judged = {experiment.disturbance for experiment in held if essential.claim in ("", experiment.claim)}
