@@ -1,12 +1,12 @@
 """Measures which known bugs the default campaign finds, and how much CPU time it needs.
 
 A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `disks`, `mutants`, `held-out`, `defects`,
-`engines`, `held-out-engines`, `jepsen`, `jepsen-surprises`, `jepsen-reported`, `stores`, `locks` or `controls`.
+`engines`, `held-out-engines`, `jepsen`, `jepsen-test`, `stores`, `locks` or `controls`.
 
 Each bug gets one campaign for each of `--repeat` first seeds. The campaign ends when a run shows that bug,
 or when it has used its budget. A bug is found if most of its campaigns find it, and gets no further campaign once
 that is decided. A control has no known bug, and its campaign goes on after a failure. Jepsen's findings in one
-deployment share a campaign, which ends when it has shown all of them.
+deployment share a campaign, which ends when it has shown all of them. `jepsen-test` runs `test` in its place.
 
 Each run becomes a row of `--results`. A campaign is not repeated if the file has its rows for this version of the
 source, so an interrupted benchmark resumes. The figures at the end come from all rows in the file, by version.
@@ -22,7 +22,7 @@ from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
 from benchmarks.searching import campaigns, defects, engines, installation, jepsen, mutants, rows, stores, systems
-from benchmarks.searching.case import JEPSEN, JEPSEN_REPORTED, JEPSEN_SURPRISES, Case, Workplace
+from benchmarks.searching.case import JEPSEN, JEPSEN_TEST, Case, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
 from benchmarks.searching.summary import describe, summary
@@ -113,7 +113,7 @@ def main() -> None:
         if not options.report:
             measure(cases, options, workplace, results)
         print("\n".join(summary(cases, rows.read(results))))
-        if any(case.group in (JEPSEN, JEPSEN_SURPRISES, JEPSEN_REPORTED) for case in cases):
+        if any(case.group in (JEPSEN, JEPSEN_TEST) for case in cases):
             print(jepsen.scope())
 
 

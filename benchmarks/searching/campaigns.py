@@ -1,4 +1,4 @@
-"""Runs the default campaign on a case, as a user would."""
+"""Runs the default search on a case, as a user would."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -32,7 +32,7 @@ def run_campaign(
             return True
         return all(not case.is_control and any(entry.is_known_to_show(case) for entry in watched) for case in cases)
 
-    words = [*installation.command, "campaign", subject.target, *options]
+    words = [*installation.command, cases[0].command, subject.target, *options]
     with TemporaryDirectory(prefix="splitbrain-cache-") as cache:  # a repeated campaign must not look cheaper
         variables = {**subject.variables, "SPLITBRAIN_SIM_CACHE": cache}
         watched, total_s = watch(words, runs, variables, cases, is_enough)

@@ -12,7 +12,7 @@ from splitbrain.harness.selftest.selftest import APART
 SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"
 DISKS, STORES, LOCKS = "disks", "stores", "locks"
 ENGINES, HELD_OUT_ENGINES = "engines", "held-out-engines"
-JEPSEN, JEPSEN_SURPRISES, JEPSEN_REPORTED = "jepsen", "jepsen-surprises", "jepsen-reported"
+JEPSEN, JEPSEN_TEST = "jepsen", "jepsen-test"
 MUTANTS, HELD_OUT, DEFECTS, CONTROLS = "mutants", "held-out", "defects", "controls"
 
 BUDGET_S = 150
@@ -28,7 +28,7 @@ class Workplace:
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """An installed system: the argument of `splitbrain campaign`, and the environment variables that it needs."""
+    """An installed system: the argument of the search, and the environment variables that it needs."""
 
     target: str
     variables: Mapping[str, str] = field(default_factory=dict)
@@ -41,6 +41,7 @@ class Case:
     `is_shown` receives the runs directory and a run. `definition` changes whenever the bug's system or its recognition
     does, so that stored results are measured again.
     Cases with the same `shared_campaign` have the same subject and limits, so that one campaign measures them all.
+    `command` is the subcommand that searches: `campaign` or `test`.
     """
 
     name: str
@@ -52,6 +53,7 @@ class Case:
     budget_s: int = BUDGET_S
     runs_max: int = APART
     shared_campaign: str = ""
+    command: str = "campaign"
 
     @property
     def is_control(self) -> bool:

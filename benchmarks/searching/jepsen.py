@@ -1,35 +1,32 @@
 """The cases of `benchmarks/systems/jepsen/`: the findings of Jepsen's analyses since 2019.
 
-Many findings are behaviour that the vendor documents, so that no default claim forbids it. Each finding is therefore a
-case of three groups. `jepsen` demands a failure, `jepsen-surprises` a surprise on the first screen, and
-`jepsen-reported` either of the two. An entry in a table does not count.
+Many findings are behaviour that the vendor documents, so that no default claim forbids it. A finding counts if the
+first screen names it, as a failure or as a surprise. An entry in a table does not count. The group `jepsen` runs
+`campaign`, and `jepsen-test` runs `test`.
 """
 
-from collections.abc import Callable
 from pathlib import Path
 
 import yaml
 
-from benchmarks.searching.case import JEPSEN, JEPSEN_REPORTED, JEPSEN_SURPRISES, Case
+from benchmarks.searching.case import JEPSEN, JEPSEN_TEST, Case
 from benchmarks.systems.jepsen import findings
 from benchmarks.systems.jepsen.findings import FINDINGS, Finding
-from splitbrain.harness.search.recorded_run import Run
 
-BUDGET_S = 450
-"""With this budget, one campaign for each of the eleven deployments takes about 83 CPU minutes."""
+BUDGET_S, TEST_BUDGET_S = 450, 180
+"""With these budgets, the eleven deployments take at most 83 and 33 CPU minutes."""
 
 UNMEASURED = Path(findings.__file__).with_name("unmeasured.yaml")
 
 
 def cases() -> list[Case]:
     return [
-        *(_case_of(finding, JEPSEN, finding.is_failure) for finding in FINDINGS),
-        *(_case_of(finding, JEPSEN_SURPRISES, finding.is_surprise) for finding in FINDINGS),
-        *(_case_of(finding, JEPSEN_REPORTED, finding.is_reported) for finding in FINDINGS),
+        *(_case_of(finding, JEPSEN_TEST, "test", TEST_BUDGET_S) for finding in FINDINGS),
+        *(_case_of(finding, JEPSEN, "campaign", BUDGET_S) for finding in FINDINGS),
     ]
 
 
-def _case_of(finding: Finding, group: str, is_shown: Callable[[Path, Run], bool]) -> Case:
+def _case_of(finding: Finding, group: str, command: str, budget_s: int) -> Case:
     deployment = finding.deployment
     return Case(
         name=f"{group}/{finding.name}",
@@ -37,9 +34,10 @@ def _case_of(finding: Finding, group: str, is_shown: Callable[[Path, Run], bool]
         system=deployment.name,
         definition=finding.definition,
         install=deployment.install,
-        is_shown=is_shown,
-        budget_s=BUDGET_S,
-        shared_campaign=deployment.name,
+        is_shown=finding.is_reported,
+        budget_s=budget_s,
+        shared_campaign=f"{group}/{deployment.name}",
+        command=command,
     )
 
 

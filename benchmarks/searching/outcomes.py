@@ -36,6 +36,11 @@ class Outcome:
         return bool(self.rows[-1].hit) and self.cpu_s <= self.budget_s
 
     @property
+    def is_surprise(self) -> bool:
+        """Whether the bug was found in a run that violates no claim."""
+        return self.is_found and not self.rows[-1].failures
+
+    @property
     def to_hit_s(self) -> float:
         return self.cpu_s if self.is_found else inf
 

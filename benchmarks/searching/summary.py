@@ -39,7 +39,7 @@ def describe(case: Case, outcome: Outcome) -> str:
     wasted = f"{outcome.count('inconclusive')} inconclusive, {outcome.count('error')} errors"
     text = f"{result:6} {len(outcome.runs):3} runs {outcome.cpu_s:4.0f} s  {wasted}"
     last = outcome.rows[-1]
-    return f"{text}; {last.failures or 'no failure'} in {last.schedule or 'a run'}" if outcome.is_found else text
+    return f"{text}; {last.failures or 'a surprise'} in {last.schedule or 'a run'}" if outcome.is_found else text
 
 
 def is_found(campaigns: Sequence[Outcome]) -> bool:
@@ -80,8 +80,11 @@ def _group_line(group: str, bugs: Sequence[Sequence[Outcome]], size: int) -> str
     hits = sum(campaign.is_found for campaign in campaigns)
     low, high = wilson(hits, len(campaigns))
     unmeasured = f", {size - len(bugs)} not measured" if size > len(bugs) else ""
+    found = [campaigns for campaigns in bugs if is_found(campaigns)]
+    surprises = sum(any(campaign.is_surprise for campaign in campaigns) for campaigns in found)
+    kinds = f" ({len(found) - surprises} as failures, {surprises} as surprises)" if surprises else ""
     return (
-        f"{group}: {sum(map(is_found, bugs))} of {len(bugs)} bugs found{unmeasured}; "
+        f"{group}: {len(found)} of {len(bugs)} bugs found{kinds}{unmeasured}; "
         f"{hits} of {len(campaigns)} campaigns ({low:.0%} to {high:.0%}); "
         f"median {_seconds(median_s(bugs))} ({_seconds(low_s)} to {_seconds(high_s)})"
     )

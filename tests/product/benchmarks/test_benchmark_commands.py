@@ -64,9 +64,9 @@ SMOKE = [
     smoke("search", r"local-reads # \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)),
     smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke(
-        "search jepsen/etcd-locks jepsen-reported/etcd-locks",
-        r"jepsen/etcd-locks # \S+ (found|missed) [1-9]\d* runs # s # inconclusive, 0 errors",
-        "jepsen-reported: [01] of 1 bugs found",
+        "search jepsen-test/etcd-locks",
+        r"jepsen-test/etcd-locks # \S+ (found|missed) [1-9]\d* runs # s # inconclusive, 0 errors",
+        "jepsen-test: [01] of 1 bugs found",
         "of Jepsen's # findings, # get a campaign",
         marks=(pytest.mark.network, needs("micromamba")),
     ),

@@ -15,6 +15,7 @@ from benchmarks.searching import campaigns, jepsen, rows
 from benchmarks.searching.case import Case, Subject, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import by_bug
+from benchmarks.searching.summary import summary
 from benchmarks.searching.watching import NAME, Watched
 from benchmarks.systems.jepsen.findings import FINDINGS
 from splitbrain.harness.basics.verdict import Verdict
@@ -46,6 +47,10 @@ def stored_run(runs: Path, *faults: dict[str, Any], violation: str = "") -> Run:
     return replace(PASSED, applied=tuple(entry["family"] for entry in faults), failures=failures)
 
 
+def in_both_groups(finding: str) -> list[str]:
+    return [f"jepsen-test/{finding}", f"jepsen/{finding}"]
+
+
 def shown(system: str, runs: Path, run: Run) -> list[str]:
     return [name for name, case in CASES.items() if case.system == system and case.is_shown(runs, run)]
 
@@ -65,7 +70,7 @@ def shown(system: str, runs: Path, run: Run) -> list[str]:
 def test_a_loss_counts_only_for_the_finding_with_its_faults(
     tmp_path: Path, faults: list[dict[str, Any]], finding: str | None
 ) -> None:
-    expected = [f"jepsen/{finding}", f"jepsen-reported/{finding}"] if finding else []
+    expected = in_both_groups(finding) if finding else []
     assert shown("nats-2.12", tmp_path, stored_run(tmp_path, *faults, violation="lost")) == expected
 
 
@@ -82,20 +87,16 @@ def recorded(runs: Path, *ended: Run) -> Run:
     return ended[-1]
 
 
-def as_surprise(finding: str) -> list[str]:
-    return [f"jepsen-surprises/{finding}", f"jepsen-reported/{finding}"]
-
-
 def test_a_loss_that_no_claim_forbids_is_a_surprise(tmp_path: Path) -> None:
     run = stored_run(tmp_path, fault("power", *ALL_NODES))
     assert shown("nats-2.12", tmp_path, recorded(tmp_path, replace(run, impact=Impact(lost_writes=0)))) == []
     lossy = replace(run, impact=Impact(lost_writes=2))
     assert shown("nats-2.12", tmp_path, recorded(tmp_path, replace(lossy, folder=""))) == []
-    assert shown("nats-2.12", tmp_path, recorded(tmp_path, lossy)) == as_surprise("nats-power-loss")
+    assert shown("nats-2.12", tmp_path, recorded(tmp_path, lossy)) == in_both_groups("nats-power-loss")
 
 
 @pytest.mark.parametrize(
-    ("level", "expected"), [("repeatable-read", as_surprise("postgresql-repeatable-read")), ("read-committed", [])]
+    ("level", "expected"), [("repeatable-read", in_both_groups("postgresql-repeatable-read")), ("read-committed", [])]
 )
 def test_an_anomaly_counts_only_at_the_level_of_the_finding(tmp_path: Path, level: str, expected: list[str]) -> None:
     in_table = replace(stored_run(tmp_path), isolation=Reading(requested=level, refuted=2, anomalies={"G2-item": 1}))
@@ -112,10 +113,11 @@ def test_a_surprise_below_the_first_screen_does_not_count(tmp_path: Path) -> Non
 
 def test_the_findings_of_a_deployment_share_one_campaign(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     early, missed, elsewhere = "jepsen/nats-power-loss", "jepsen/nats-damaged-messages", "jepsen/etcd-locks"
+    tested = "jepsen-test/nats-power-loss"
     started = []
 
-    def watch(_words: Any, _runs: Path, _variables: Any, cases: Sequence[Case], is_enough: Any) -> Any:
-        started.append([case.name for case in cases])
+    def watch(words: Any, _runs: Path, _variables: Any, cases: Sequence[Case], is_enough: Any) -> Any:
+        started.append([words[0], *(case.name for case in cases)])
         examination: Future[set[str]] = Future()
         examination.set_result({early})
         watched = [Watched(PASSED, 20.0, examination)]
@@ -123,13 +125,14 @@ def test_the_findings_of_a_deployment_share_one_campaign(tmp_path: Path, monkeyp
         return watched, float(jepsen.BUDGET_S)
 
     monkeypatch.setattr(campaigns, "watch", watch)
-    cases = [replace(CASES[name], install=lambda _: Subject("db.yaml")) for name in (early, missed, elsewhere)]
+    cases = [replace(CASES[name], install=lambda _: Subject("db.yaml")) for name in (early, missed, elsewhere, tested)]
     results = tmp_path / "rows.csv"
     for case in cases * 2:
         search.measure_campaign(case, Installation("new", ()), 1, Workplace(tmp_path, ""), results, cases)
-    assert started == [[early, missed], [elsewhere]]
+    assert started == [["campaign", early, missed], ["campaign", elsewhere], ["test", tested]]
     outcomes = {name: (seeds[1].is_found, seeds[1].cpu_s) for name, seeds in by_bug(rows.read(results)).items()}
-    assert outcomes == {early: (True, 20), missed: (False, jepsen.BUDGET_S), elsewhere: (False, jepsen.BUDGET_S)}
+    assert outcomes == {early: (True, 20), **dict.fromkeys((missed, elsewhere, tested), (False, jepsen.BUDGET_S))}
+    assert "jepsen: 1 of 3 bugs found (0 as failures, 1 as surprises);" in "".join(summary(cases, rows.read(results)))
 
 
 def test_no_target_file_tells_the_campaign_what_to_look_for() -> None:

@@ -21,7 +21,8 @@ CASES = {case.name: case for case in search.CASES}
 
 def campaign(bug: str, first_seed: int, cpu_s: float, hit: bool, version: str = "new") -> list[Row]:
     blank = Row(version, bug, f"{version}-{bug}-{first_seed}", first_seed, 150)
-    last = replace(blank, schedule="crashes", verdict="fail", hit=1) if hit else replace(blank, schedule=UNFINISHED)
+    failed = replace(blank, schedule="crashes", verdict="fail", hit=1, failures="set-full/lost")
+    last = failed if hit else replace(blank, schedule=UNFINISHED)
     return [replace(blank, schedule=MEASURING, verdict="pass", cpu_s=5), replace(last, cpu_s=cpu_s - 5)]
 
 
