@@ -30,6 +30,7 @@ from splitbrain.harness.impact.figures import (
     seconds_in_words,
     strongest_model,
 )
+from splitbrain.harness.search.excursions import EXCUSE, GAP, LONG
 from splitbrain.harness.search.record import Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.situations import BY_NAME, FAILOVERS, NO_FAILOVER, NO_FAULT, OTHER, ROWS, Situation
@@ -269,7 +270,8 @@ def model_of(workload: str, samples: Sequence[Sample], refuting: Sequence[Sample
 def _has_checked_all_models(sample: Sample) -> bool:
     """Any other run has only the models that its violations refute."""
     results = sample.impact.models.values()
-    return bool(results) and (sample.run.is_measuring or any(holds is not False for holds in results))
+    has_measured_models = sample.run.is_measuring and sample.run.schedule not in (EXCUSE, LONG, GAP)
+    return bool(results) and (has_measured_models or any(holds is not False for holds in results))
 
 
 def _without_support(impact: Impact) -> Impact:

@@ -42,17 +42,6 @@ def fails_strictly(record: Record) -> bool:
     return any(_harm(run) for run in record.runs if system_of(run) in strict)
 
 
-def _harmed(runs: Sequence[Run]) -> list[tuple[Run, dict[str, str]]]:
-    """Returns the runs with their harm. An ideal that fails without any fault says nothing about a fault."""
-    known = {(run.target, run.workload, one.claim) for run in runs if not run.nemeses for one in run.surprises}
-
-    def without_known(run: Run) -> Run:
-        news = (one for one in run.surprises if (run.target, run.workload, one.claim) not in known)
-        return replace(run, surprises=tuple(news)) if run.nemeses and run.surprises else run
-
-    return [(run, harm) for run in runs if (harm := _harm(without_known(run)))]
-
-
 def _harm(run: Run) -> dict[str, str]:
     """Returns a sentence for each anomaly of a run. Beside a failure, any anomaly may be a symptom of that defect."""
     if run.failures:
@@ -73,46 +62,58 @@ def _harm(run: Run) -> dict[str, str]:
 
 @dataclass
 class _Group:
-    """The runs of one surprise. The first has the fewest faults. `harm` is what the runs with those faults show."""
+    """The runs of one surprise. `run` has the fewest faults. `harm` is what the runs with those faults show."""
 
-    runs: list[Run]
+    run: Run
     harm: dict[str, str]
-    excuse: ExcuseEntry | None
+    excuses: list[ExcuseEntry]
+    times: int = 1
 
     def is_within(self, run: Run) -> bool:
         """Returns whether a run had all faults of the surprise. A crash of all nodes differs from one of a minority."""
-        first = self.runs[0]
-        has_same_reach = all(run.reach.get(family, reach) == reach for family, reach in first.reach.items())
-        return first.target == run.target and set(first.applied) <= set(run.applied) and has_same_reach
+        own = self.run
+        has_same_reach = all(run.reach.get(family) in (None, own.reach.get(family)) for family in own.applied)
+        return own.target == run.target and set(own.applied) <= set(run.applied) and has_same_reach
+
+    def is_excused_like(self, run: Run, excuses: list[ExcuseEntry]) -> bool:
+        """Returns whether the vendor explains a run in the same way, and its crashes have not hit fewer nodes."""
+        is_as_harsh = self.is_within(run) or set(run.reach.values()) == set(self.run.reach.values())
+        return bool(excuses) and excuses == self.excuses and is_as_harsh
 
 
-def distinct_surprises(record: Record) -> list[Surprise]:
-    """Returns the distinct surprises of a build. Those that the vendor explains come first.
-
-    A run adds no surprise if one with no further faults has the same excuse, or if such ones have all its anomalies.
-    """
-    excuses = [excuse for prospects in prospects_of(record).values() for excuse in prospects["excuses"]]
-    harmed = _harmed(record.runs)
-    harmed.sort(key=lambda pair: (not pair[0].folder, len(pair[0].applied), not pair[0].surprises))
+def _groups(record: Record) -> list[_Group]:
+    """A run adds no surprise if it has the excuses of another, or if those with fewer faults have all its anomalies."""
+    stated = [excuse for prospects in prospects_of(record).values() for excuse in prospects["excuses"]]
+    runs = sorted(_without_known(record.runs), key=lambda run: (not run.folder, len(run.applied), not run.surprises))
     groups: list[_Group] = []
-    for run, harm in harmed:
-        excuse = _excuse_for(run, harm, excuses)
+    for run in filter(_harm, runs):
+        harm = _harm(run)
+        excuses = _excuses_for(run, harm, stated)
         milder = [group for group in groups if group.is_within(run)]
         news = {name: harm[name] for name in harm if not any(name in group.harm for group in milder)}
-        group = next((group for group in milder if (group.excuse == excuse and excuse) or not news), None)
-        if group is None:
-            groups.append(_Group([run], news, excuse))
+        alike = [group for group in groups if group.is_excused_like(run, excuses)]
+        if news and not alike:
+            groups.append(_Group(run, news, excuses))
             continue
-        group.runs.append(run)
-        if set(run.applied) == set(group.runs[0].applied):
-            group.harm |= news
-    return [_surprise(group) for group in sorted(groups, key=lambda group: group.excuse is None)]
+        group = [*alike, *milder][0]
+        group.times += 1
+        group.harm |= news if run.applied == group.run.applied else {}
+    return groups
 
 
-def _excuse_for(run: Run, harm: Collection[str], excuses: Sequence[ExcuseEntry]) -> ExcuseEntry | None:
-    """Prefers an excuse for losses if the run has lost writes, and otherwise one for its workload."""
-    fitting = (excuse for excuse in excuses if _is_about(excuse, run))
-    return min(fitting, key=lambda excuse: bool(excuse["workload"]) == (LOST_WRITE in harm), default=None)
+def _without_known(runs: Sequence[Run]) -> Iterator[Run]:
+    """An ideal that fails without any fault says nothing about a fault."""
+    known = {(run.target, run.workload, one.claim) for run in runs if not run.nemeses for one in run.surprises}
+    for run in runs:
+        news = (one for one in run.surprises if (run.target, run.workload, one.claim) not in known)
+        yield replace(run, surprises=tuple(news)) if run.nemeses and run.surprises else run
+
+
+def _excuses_for(run: Run, harm: Collection[str], stated: Sequence[ExcuseEntry]) -> list[ExcuseEntry]:
+    """Returns all excuses that predict the harm, because one run cannot tell which of them has caused it."""
+    fitting = [excuse for excuse in stated if _is_about(excuse, run)]
+    of_losses = [excuse for excuse in fitting if not excuse["workload"]]
+    return of_losses if of_losses and set(harm) == {LOST_WRITE} else fitting
 
 
 def _is_about(excuse: ExcuseEntry, run: Run) -> bool:
@@ -121,8 +122,13 @@ def _is_about(excuse: ExcuseEntry, run: Run) -> bool:
     return has_faults and excuse["target"] == run.target and excuse["workload"] in ("", run.workload)
 
 
+def distinct_surprises(record: Record) -> list[Surprise]:
+    """Returns the distinct surprises of a build. Those that the vendor explains come first."""
+    return [_surprise(group) for group in sorted(_groups(record), key=lambda group: not group.excuses)]
+
+
 def _surprise(group: _Group) -> Surprise:
-    run, excuse = group.runs[0], group.excuse
+    run, excuses = group.run, group.excuses
     return {
         "target": system_of(run),
         "workload": run.workload,
@@ -130,10 +136,10 @@ def _surprise(group: _Group) -> Surprise:
         "anomalies": [*group.harm],
         "when": occasion_of(run),
         "applied": list(run.applied),
-        "promise": excuse["promise"] if excuse else "",
-        "remedy": excuse["remedy"] if excuse else "",
-        "source": excuse["source"] if excuse else "",
-        "times": len(group.runs),
+        "promise": "; ".join(excuse["promise"] for excuse in excuses),
+        "remedy": ", and ".join(dict.fromkeys(excuse["remedy"] for excuse in excuses if excuse["remedy"])),
+        "source": " ".join(dict.fromkeys(excuse["source"] for excuse in excuses if excuse["source"])),
+        "times": group.times,
         "seed": run.seed,
         "run": run.folder,
         "command": run.command,
@@ -150,34 +156,32 @@ def occasion_of(run: Run) -> str:
 
 def unexplored(record: Record) -> list[Unexplored]:
     """Returns what is left of each database's excuses, long runs and gaps."""
+    seen = [excuse for group in _groups(record) for excuse in group.excuses]
     return [
-        _unexplored(target, prospects, [run for run in record.runs if system_of(run) == target])
+        _unexplored(target, prospects, [run for run in record.runs if system_of(run) == target], seen)
         for target, prospects in prospects_of(record).items()
         if prospects["excuses"] or prospects["gaps"]
     ]
 
 
-def _unexplored(target: str, prospects: ProspectsEntry, runs: Sequence[Run]) -> Unexplored:
+def _unexplored(target: str, prospects: ProspectsEntry, runs: Sequence[Run], seen: Sequence[ExcuseEntry]) -> Unexplored:
     decided = [run for run in runs if run.ideal in (Verdict.PASS, Verdict.FAIL)]
-    tried = {(run.workload, family) for run in decided for family in (run.applied if run.nemeses else ("",))}
-    gaps = {name: [one for one in families if (name, one) not in tried] for name, families in prospects["gaps"].items()}
-    families = [family for family in next(iter(gaps.values()), ()) if all(family in left for left in gaps.values())]
-    seen = [_excuse_for(run, harm, prospects["excuses"]) for run, harm in _harmed(runs)]
-    unseen = [excuse for excuse in prospects["excuses"] if excuse not in seen]
+    tried_faults = {"", *(family for run in decided for family in run.applied)}
+    tried_workloads = {run.workload for run in decided}
+    gaps = [(workload, family) for workload, families in prospects["gaps"].items() for family in families]
     return {
         "target": target,
-        "excuses": [_unseen(excuse, sum(_is_about(excuse, run) for run in decided)) for excuse in unseen],
+        "excuses": [_unseen(excuse, decided) for excuse in prospects["excuses"] if excuse not in seen],
         "long_runs": sum(run.schedule == LONG and (run.verdict is Verdict.PASS or run in decided) for run in runs),
-        "faults": list(filter(None, families)),
-        "workloads": [name for name, left in gaps.items() if "" in left and all(name != one for one, _ in tried)],
-        "gaps": sum(map(len, gaps.values())),
+        "faults": list(dict.fromkeys(family for _, family in gaps if family not in tried_faults)),
+        "workloads": [workload for workload, family in gaps if not family and workload not in tried_workloads],
     }
 
 
-def _unseen(excuse: ExcuseEntry, runs: int) -> UnseenExcuse:
+def _unseen(excuse: ExcuseEntry, decided: Sequence[Run]) -> UnseenExcuse:
     level = excuse["target"].partition(name_at_level("", ""))[2]
     promise = f"at {level_in_words(level)}, {excuse['promise']}" if level else excuse["promise"]
-    return {"promise": promise, "remedy": excuse["remedy"], "source": excuse["source"], "runs": runs}
+    return {"promise": promise, "remedy": excuse["remedy"], "runs": sum(_is_about(excuse, run) for run in decided)}
 
 
 # The section of a campaign's outline.
@@ -185,13 +189,9 @@ def _unseen(excuse: ExcuseEntry, runs: int) -> UnseenExcuse:
 
 def section(found: CampaignDocument, runs_root: Path) -> Section:
     """Returns the surprises, and then what was not tried beyond the claims."""
-    has_several = bool(targets_of(found)[1:])
-
-    def of_target(item: Surprise | Unexplored) -> str:
-        return f"{item['target']}: " * has_several
-
-    cards = [Section("", list(_rows(one, of_target(one), runs_root))) for one in found.get("surprises", ())]
-    left = [row for item in found.get("unexplored", ()) for row in _rows_of_unexplored(item, of_target(item))]
+    prefix = "{target}: " if targets_of(found)[1:] else ""
+    cards = [Section("", list(_rows(one, prefix.format(**one), runs_root))) for one in found.get("surprises", ())]
+    left = [row for item in found.get("unexplored", ()) for row in _rows_of_unexplored(item, prefix.format(**item))]
     blocks: list[Block] = [Section("", cards, brief_max=BRIEF_MAX, look="bare"), *left]
     caption = "what no claim forbids" + ("" if found["verdict"] == Verdict.FAIL.value else "; --strict fails on it")
     return Section("surprises", blocks, caption=caption, id="surprises")
@@ -220,10 +220,7 @@ def _rows_of_unexplored(left: Unexplored, target: str) -> Iterator[Row]:
         effort = f", in {runs_in_words(excuse['runs'])}" if excuse["runs"] else ""
         label = "not seen" if excuse["runs"] else "untested"
         yield _row(label, f"{target}a weakened promise{effort}: {excuse['promise']}{remedy}")
-    names = [*map(family_in_words, left["faults"]), *(f"the workload {name}" for name in left["workloads"])]
-    if left["gaps"] and not names:
-        names = [f"{left['gaps']:,} of the combinations of a workload and a fault"]
-    parts = [f"beyond the claims: {listed(names)}"] * bool(names) + ["long runs without faults"] * (
-        not left["long_runs"]
-    )
+    names = [*(f"the workload {name}" for name in left["workloads"]), *map(family_in_words, left["faults"])]
+    parts = [] if left["long_runs"] else ["long runs without faults"]
+    parts += [f"beyond the claims: {listed(names)}"] if names else []
     yield _row("untried", target + "; ".join(parts) if parts else "")

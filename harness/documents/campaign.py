@@ -528,7 +528,6 @@ class UnseenExcuse(TypedDict):
 
     promise: str
     remedy: str
-    source: str
     runs: int
 
 
@@ -540,11 +539,9 @@ class Unexplored(TypedDict):
     long_runs: int
     """The number of long runs without faults that were judged."""
     faults: list[str]
-    """The fault families under which no claim states, and no run has checked, the ideals of any workload."""
+    """The fault families under which no run has checked any ideal, although the claims omit some."""
     workloads: list[str]
     """The workloads whose ideals no run has checked, and no claim states even without a fault."""
-    gaps: int
-    """The number of such combinations of a workload and a fault."""
 
 
 class CampaignDocument(RunCounts):

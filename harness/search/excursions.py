@@ -1,7 +1,8 @@
 # mypy: disallow-any-explicit
 """Plans the runs that take a database beyond its promises. They use up no seed, and the search does not depend on them.
 
-- Each excuse of the vendor predicts a violation, and gets one short run before any other work.
+- Each excuse of the vendor predicts a violation, and gets one short run before any other work. If a crash of all nodes
+  may lose writes, a second run asks whether that of a single node suffices.
 - Long runs have no faults, but many clients on fresh keys. Half of Jepsen's findings need nothing else.
 - A gap is a workload under a fault for which no claim states the workload's ideals. The gaps take turns.
 
@@ -23,7 +24,7 @@ from splitbrain.harness.plans.claims import claim_id
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.factories import make
 from splitbrain.harness.plans.plan import Plan, PluginSpec
-from splitbrain.harness.search import overload, situations
+from splitbrain.harness.search import overload, scripts, situations
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.situations import NO_FAULT, OTHER, Situation
@@ -64,7 +65,13 @@ _CHEAP_CPU_S, _DOUBLINGS_MAX = 10, 4
 _GAP_S, _GAP_INTERVAL = 24, "4s"
 """The load of a gap has room for about three faults, and for the recovery from each."""
 
-_GAP_RATE = 20
+_GAP_RATE = 10
+
+_CUT_OFF_S = 12.0
+"""The least time for which a replica is cut off. It outlasts the usual election timeouts, which are at most 10 s."""
+
+_DAMAGEABLE_SIZE = 4096
+"""With values as large as a damaged chunk, most of a node's files hold the clients' data, so random damage hits it."""
 
 
 class Excursion(NamedTuple):
@@ -114,23 +121,24 @@ class Explorer:
         return {"excuses": [*map(_entry, self._predictions)][:ITEMS_MAX], "gaps": gaps}
 
     def first_runs(self) -> list[Excursion]:
-        """Returns a run for each excuse that has had none. Excuses that predict the same share it."""
+        """Returns the runs of the excuses that have had none. Those with the fewest faults come first."""
         alike: dict[tuple[str, str, tuple[str, ...]], list[_Prediction]] = {}
         for one in self._predictions:
             alike.setdefault((one.target, one.tour.workload, one.situation.families), []).append(one)
+        planned = [Excursion(plan, EXCUSE, key[0]) for key in alike for plan in self._plans_of_excuses(alike[key])]
         tested = {(run.target, run.workload, run.nemeses) for run in self._earlier if run.schedule == EXCUSE}
-        return list(filter(_can_run, (self._run_of_excuses(alike[key]) for key in alike if key not in tested)))
+        untested = (one for one in planned if (one.target, one.plan.workload.name, (*one.plan.families,)) not in tested)
+        return sorted(filter(_can_run, untested), key=lambda one: len(one.plan.families))
 
-    def _run_of_excuses(self, alike: Sequence[_Prediction]) -> Excursion:
-        """If only losses are predicted, the run checks for nothing else, which might have another cause."""
-        target, tour, situation, _ = alike[0]
+    def _plans_of_excuses(self, alike: Sequence[_Prediction]) -> list[Plan]:
+        """If only losses are predicted, the runs check for nothing else, which might have another cause."""
+        _, tour, situation, _ = alike[0]
         if situation is NO_FAULT:
-            plan = self._contended(tour, overload.CLIENTS, overload.TIME_S, turn=0, has_fresh_keys=False)
-        elif any(one.excuse.workload for one in alike):
-            plan = tour.plan(situation, self.profile, 0, tour.standards.unpromised(tour.workload, situation.families))
-        else:
-            plan = tour.plan(situation, self.profile, turn=0)
-        return Excursion(plan, EXCUSE, target)
+            return [self._contended(tour, overload.CLIENTS, overload.TIME_S, turn=0, has_fresh_keys=False)]
+        if any(one.excuse.workload for one in alike):
+            return [tour.plan(situation, self.profile, 0, tour.standards.unpromised(tour.workload, situation.families))]
+        plan = tour.plan(situation, self.profile, turn=0)
+        return [plan, *filter(None, [self._with_forgetful_replica(tour, situation.family, 0, plan.ideals)])]
 
     def due(self, ended: Sequence[Run]) -> Iterator[Excursion]:
         """Yields a long run and the run of a gap, if those have had less than their share. See `begin`.
@@ -207,31 +215,54 @@ class Explorer:
         if gap is None:
             return None
         (workload, family), (turn, _) = gap, order(gap)
-        tour = replace(tour, workload=workload)
-        if family:
-            plan = self._with_recurring_fault(tour, family, turn, open_ideals(*gap))
-        else:
+        tour, ideals = replace(tour, workload=workload), open_ideals(*gap)
+        if not family:
             plan = self._contended(tour, overload.CLIENTS, overload.TIME_S, turn, has_fresh_keys=False)
+        else:
+            forgetful = self._with_forgetful_replica(tour, family, turn, ideals)
+            plan = forgetful or self._with_recurring_fault(tour, family, turn, ideals)
         return self._checked(Excursion(plan, GAP, tour.target))
 
     def _with_recurring_fault(self, tour: Tour, family: str, turn: int, ideals: Sequence[Json]) -> Plan:
-        """A crash always hits the same node, while the others are paused in turn: a lagging replica repairs nothing."""
-        space, situation = tour.space, replace(OTHER, family=family)
-        fields = tour.fields(situation, self.profile)
-        fields.pop("script", None)
-        fault = PluginSpec(name=family, options={"interval": space.bounds.interval_s or _GAP_INTERVAL})
-        faults, nodes = [fault], tour.nodes(situation)
-        if installed_description(family).has(Effect.RESTARTS):
-            names = space.system_with(nodes).serving
-            forms = next((row.forms for row in reversed(situations.ROWS) if row.family == family), OTHER.forms)
-            aimed = {**forms[turn % len(forms)], **fault.options, "targets": [names[turn % len(names)]]}
-            if space.can_inject(PluginSpec(name=family, options=aimed), nodes):
-                faults = [PluginSpec(name=family, options=aimed)]
-            if nodes > 1 and not tour.obstacle(replace(OTHER, family="pause")):
-                faults.append(PluginSpec(name="pause", options={**fault.options, "targets": "one"}))
-        fields |= {"workload": {"name": tour.workload, "rate": _GAP_RATE}, "time": space.bounds.time_s or _GAP_S}
-        families = [fault.name for fault in faults]
-        return tour.completed({**fields, "nemeses": faults}, families, ideals, self.profile, turn)
+        bounds = tour.space.bounds
+        fault = {"name": family, "interval": bounds.interval_s or _GAP_INTERVAL}
+        fields = {**self._light_load(tour, family), "nemeses": [fault], "time": bounds.time_s or _GAP_S}
+        return tour.completed(fields, [family], ideals, self.profile, turn)
+
+    def _with_forgetful_replica(self, tour: Tour, family: str, turn: int, ideals: Sequence[Json]) -> Plan | None:
+        """Returns a plan in which no replica can repair what a crash does to one node, if the system allows that.
+
+        Some replicas are cut off, and miss the writes. The node then crashes, and returns to find only those replicas.
+        """
+        space, description = tour.space, installed_description(family)
+        names = list(space.system_with(tour.nodes(replace(OTHER, family=family))).serving)
+        is_timed_by_user = space.bounds.interval_s or space.bounds.time_s
+        may_cut_off = len(names) >= scripts.USUAL_NODES and not tour.obstacle(situations.PRIMARY_CUT_OFF)
+        is_crash = description.has(Effect.RESTARTS) and not description.has(Effect.IMPAIRS)
+        if is_timed_by_user or not (is_crash and may_cut_off):
+            return None
+        crashed = names.pop(turn % len(names))
+        lagging, informed = names[: len(names) // 2], names[len(names) // 2 :]
+        forms = next((row.forms for row in reversed(situations.ROWS) if row.family == family), OTHER.forms)
+        crash = {**forms[turn % len(forms)], "targets": [crashed]}
+        if not space.can_inject(PluginSpec(name=family, options=crash), len(names) + 1):
+            return None
+        began_s, lasts_s = 2.0, max(_CUT_OFF_S, 2 * (self.profile.failover_s or 0))
+        swapped_s = began_s + lasts_s
+        script = [  # the node is down while the partition changes, and the first fault names the run
+            {"at": swapped_s - 0.5, "lasts": 1, family: crash},
+            {"at": began_s, "lasts": lasts_s, "partition": {"targets": lagging}},
+            {"at": swapped_s, "lasts": lasts_s, "partition": {"targets": informed}},
+        ]
+        fields = {**self._light_load(tour, family), "script": script, "time": swapped_s + 1.5 * lasts_s}
+        if description.has(Effect.DAMAGES) and tour.workload in space.large_values:
+            fields["value_size"] = _DAMAGEABLE_SIZE
+        return tour.completed(fields, [family, "partition"], ideals, self.profile, turn)
+
+    def _light_load(self, tour: Tour, family: str) -> dict[str, object]:
+        """Returns the fields of a situation's run, without its fault."""
+        fields = tour.fields(replace(OTHER, family=family), self.profile)
+        return {**fields, "script": [], "nemeses": [], "workload": {"name": tour.workload, "rate": _GAP_RATE}}
 
     def _checked(self, excursion: Excursion) -> Excursion | None:
         """A plan that the target rejects loses its turn, and stays untried."""

@@ -188,10 +188,10 @@ class Mongodb(WireProtocol):
         excuses = self._terms.excuses
         if self._is_replicated and self.concerns.read != "linearizable":
             promise = "only the read concern `linearizable` rules out stale reads"
-            excuses.append(Excuse(promise, "use that read concern", "register", ("partition",)))
+            excuses.append(Excuse(promise, "use the read concern `linearizable`", "register", ("partition",)))
         elif self._is_replicated and not self._lossless_faults:
             promise = "a transaction reads from a snapshot only if it commits with the write concern `majority`"
-            excuses.insert(0, Excuse(promise, "use that write concern", "append", ("partition",)))
+            excuses.append(Excuse(promise, "use the write concern `majority`", "append", ("partition",)))
         return excuses
 
     def _claim_reasons(self) -> Sequence[str]:

@@ -9,12 +9,14 @@ import pytest
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, Violation
 from splitbrain.harness.campaign.recording import summary, without_verdicts
 from splitbrain.harness.campaign.results import document
+from splitbrain.harness.campaign.situations import Sample, model_of
 from splitbrain.harness.campaign.summary import Invocation, outline
 from splitbrain.harness.documents.campaign import CampaignDocument
 from splitbrain.harness.documents.campaign_record import ExcuseEntry, ProspectsEntry
 from splitbrain.harness.impact.figures import Impact
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
+from splitbrain.harness.search.excursions import EXCUSE
 from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Failure, Run
 from splitbrain.harness.terminal.show import draw
@@ -54,8 +56,8 @@ def excursion(seed: int, *faults: str, anomaly: str = "", lost: int = 0, reach: 
     )
 
 
-def answer(*runs: Run, is_strict: bool = False) -> CampaignDocument:
-    line = {"target": "raft", "prospects": {**PROSPECTS, "is_strict": is_strict}}
+def answer(*runs: Run, **prospects: object) -> CampaignDocument:
+    line = {"target": "raft", "prospects": {**PROSPECTS, **prospects}}
     return document("nightly", Record((Call(0, ("raft",), 1),), (ran(), *runs), profiles=(line,)), 0, 1.0)
 
 
@@ -130,6 +132,27 @@ def test_a_known_surprise_hides_neither_another_anomaly_nor_a_smaller_crash() ->
     assert shown == [(4, loss, True), (5, loss, True), (2, ["stale-read"], False), (3, loss, False)]
 
 
+def test_crashes_with_the_same_excuse_and_reach_are_one_surprise() -> None:
+    killed = replace(excursion(2, "kill", lost=3), reach={"kill": "all nodes at once"})
+    runs = killed, excursion(3, "power", lost=3, reach="all nodes at once")
+    found = answer(*runs, excuses=[{**UNSYNCED, "faults": ["kill", "power"]}])
+    assert [(one["applied"], one["times"]) for one in found["surprises"]] == [(["kill"], 2)]
+
+
+@pytest.mark.parametrize(("anomaly", "remedy", "unseen"), [("", "", 1), ("stale-read", ", and read the leader", 0)])
+def test_a_surprise_has_every_excuse_that_predicts_it(anomaly: str, remedy: str, unseen: int) -> None:
+    stale = {**UNSYNCED, "workload": "set", "promise": "reads are local", "remedy": "read the leader"}
+    found = answer(excursion(2, "power", anomaly=anomaly, lost=3), excuses=[UNSYNCED, stale])
+    assert [one["remedy"] for one in found["surprises"]] == [UNSYNCED["remedy"] + remedy]
+    assert len(found["unexplored"][0]["excuses"]) == unseen
+
+
+def test_a_run_that_has_only_refuted_models_does_not_name_the_strongest() -> None:
+    run = replace(excursion(2), schedule=EXCUSE, situation="no-fault")
+    samples = [Sample(run, Impact(models={"serializable": False}))]
+    assert model_of("set", samples, samples) is None
+
+
 def test_no_fault_is_blamed_for_an_ideal_that_fails_without_it() -> None:
     calm = excursion(2, anomaly="stale-read")
     other_symptom = replace(excursion(3, "power"), surprises=(replace(calm.surprises[0], anomaly="G1c"),))
@@ -139,10 +162,10 @@ def test_no_fault_is_blamed_for_an_ideal_that_fails_without_it() -> None:
 def test_what_no_run_has_decided_is_untried() -> None:
     def left(*runs: Run) -> tuple[object, ...]:
         [item] = answer(*runs)["unexplored"]
-        return [excuse["runs"] for excuse in item["excuses"]], item["faults"], item["workloads"], item["gaps"]
+        return [excuse["runs"] for excuse in item["excuses"]], item["faults"], item["workloads"]
 
-    assert left() == left(replace(excursion(2, "power"), ideal=UNSURE)) == ([0], ["corruption"], ["lock"], 4)
-    assert left(excursion(2, "power"), excursion(3, "corruption")) == ([1], [], ["lock"], 2)
+    assert left() == left(replace(excursion(2, "power"), ideal=UNSURE)) == ([0], ["corruption", "power"], ["lock"])
+    assert left(excursion(2, "power"), excursion(3, "corruption")) == ([1], [], ["lock"])
     assert left(excursion(2, "power", lost=1))[0] == []
 
 

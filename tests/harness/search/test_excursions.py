@@ -36,11 +36,21 @@ def next_gap(exploring: Explorer) -> Excursion:
     return excursion
 
 
-def test_an_excuse_gets_one_run_with_the_fault_that_it_names() -> None:
-    [excursion] = explorer("nats").first_runs()
-    assert (excursion.schedule, excursion.plan.families) == (EXCUSE, ["power"])
-    assert is_unclaimed(excursion.plan) and excursion.plan.expect == [{"lost_writes": 0}]
-    assert not explorer("nats", as_run(excursion)).first_runs()
+def test_a_predicted_loss_is_tested_on_all_nodes_and_then_on_one() -> None:
+    excursions = explorer("nats").first_runs()
+    assert [(one.schedule, one.plan.families) for one in excursions] == [
+        (EXCUSE, ["power"]),
+        (EXCUSE, ["power", "partition"]),
+    ]
+    assert all(is_unclaimed(one.plan) and one.plan.expect == [{"lost_writes": 0}] for one in excursions)
+    assert not explorer("nats", *map(as_run, excursions)).first_runs()
+    assert len(explorer("nats", families=("kill", "power")).first_runs()) == 1
+
+
+def test_a_crashed_node_returns_to_find_only_the_replica_that_has_missed_its_writes() -> None:
+    crash, lag, swap = explorer("nats").first_runs()[1].plan.script
+    assert [entry.options["targets"] for entry in (crash, lag, swap)] == [["n1"], ["n2"], ["n3"]]
+    assert lag.at < crash.at < lag.at + lag.lasts == swap.at < crash.at + crash.lasts
 
 
 def test_no_excuse_is_tested_if_the_settings_or_the_options_rule_it_out() -> None:
