@@ -101,6 +101,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         finding=proofs and proofs.finding,
         is_only_late=bool(proofs and proofs.finding and is_only_late(proofs.finding["cause"])),
         leading=proofs and proofs.leading,
+        sequence=proofs and proofs.sequence,
         diagrams=_diagrams(run, proofs, back) if proofs else {},
         run_facts=Diagnosis(run.folder, run.history).of_undecided_run(_FACTS_MAX) if is_undecided else [],
         events=events(run, embed_lines_max),

@@ -114,7 +114,7 @@ FILE = Shell()
 """The style sheets and scripts of a standalone page, which makes no network requests."""
 
 REPORT = Shell(
-    styles=(*STYLES, "workspace/layout.css", "workspace/story.css", "workspace/timeline.css"),
+    styles=(*STYLES, "workspace/layout.css", *(f"workspace/{noun}.css" for noun in ("story", "sequence", "timeline"))),
     scripts=(SCRIPT, *(f"workspace/{noun}.js" for noun in _WORKSPACE)),
 )
 """The style sheets and scripts of a run's report, including those of the timeline."""

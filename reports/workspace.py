@@ -17,8 +17,8 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents.run import Finding, is_about
 from splitbrain.harness.explaining.cause import violation_id
 from splitbrain.harness.explaining.finding import sentence
-from splitbrain.harness.explaining.records import joined, plain_value
 from splitbrain.harness.explaining.subject import Cited, Subject, subject_of
+from splitbrain.harness.explaining.words import joined, plain_value
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.native import Recorder
@@ -28,6 +28,7 @@ from splitbrain.harness.verdicts.witness import invocations_of
 from splitbrain.reports.counterexample import Counterexample, counterexample
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.operations import MARKS_MAX, Violation
+from splitbrain.reports.sequence import Diagram, sequence_diagram
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +51,7 @@ class Proofs:
     leading: Proof | None
     drawn: Sequence[Proof]
     marks: Sequence[Violation]
+    sequence: Diagram | None
 
 
 def proofs_of(run: RunData, drawn_max: int) -> Proofs:
@@ -70,7 +72,9 @@ def proofs_of(run: RunData, drawn_max: int) -> Proofs:
             proof = _proof(run, number, claim, anomaly, findings.of(claim.id, anomaly))
             others.append(proof)
         marks.append(_mark(run.history, anomaly, proof))
-    return Proofs(finding, leading, [leading, *others] if leading else others, marks)
+    whole = findings.sequence(leading.finding, leading.example.anomaly) if leading else None
+    sequence = sequence_diagram(whole, run.nodes) if whole else None
+    return Proofs(finding, leading, [leading, *others] if leading else others, marks, sequence)
 
 
 def _number_of(run: RunData, finding: Finding) -> int | None:

@@ -27,7 +27,7 @@ from splitbrain.harness.documents.campaign import (
     RefusedFeatures,
     ServerErrorsItem,
 )
-from splitbrain.harness.explaining.records import joined
+from splitbrain.harness.explaining.words import joined
 from splitbrain.harness.search.candidates import TOO_HARSH, Account, Outcome, State, Tally, accounts, outcomes
 from splitbrain.harness.search.deployment_schedules import VARIANTS_IN_WORDS
 from splitbrain.harness.search.experiments import Disturbance, Experiment, PlaceKind

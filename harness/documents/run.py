@@ -87,7 +87,7 @@ class StoryStep(TypedDict):
     peer: str
     sentence: str
     is_trouble: bool
-    """Whether something went wrong in this step."""
+    """Whether the step is the wrong answer, a fault that replays have confirmed, or its loss of the subject."""
 
 
 class Finding(TypedDict):
@@ -112,6 +112,8 @@ class Finding(TypedDict):
     requests: NotRequired[list[str]]
     """The HTTP requests or SQL statements that belong to the proof."""
     story: list[StoryStep]
+    scope: NotRequired[str]
+    """Whether the story has everything that the run recorded, or which kinds of event it omits, in words."""
     waits: list[str]
     """The long waits of programs during the violation."""
     refused: NotRequired[str]

@@ -13,7 +13,8 @@ from splitbrain.harness.basics.text import name_list
 from splitbrain.harness.contracts.abilities import CLIENTS, NOISE, SPLITS, STAGGER, STALLS, Place, Series
 from splitbrain.harness.documents.commands import SMALLEST_RUN
 from splitbrain.harness.documents.run import Cause, Delay, FailingShare, Finding, Standing
-from splitbrain.harness.explaining.records import faults_in_words, joined
+from splitbrain.harness.explaining.fault_words import faults_in_words
+from splitbrain.harness.explaining.words import joined
 from splitbrain.harness.history.events import markers
 from splitbrain.harness.history.faults import FaultSpan, family_of
 from splitbrain.harness.history.history import History
@@ -36,7 +37,7 @@ The most suffice for the rarest failure whose rate a reduction measures, which i
 """
 
 FEW_FAULTS = 4
-"""The most faults that a sentence or a story names one by one."""
+"""The most faults that a sentence names one by one."""
 
 NO_CONDITION = "none"
 """The key of `Cause.under_only` for the replays under usual conditions."""
@@ -231,6 +232,8 @@ def finding_rows(finding: Finding) -> Iterator[Row]:
         yield Row("", Span(finding["conclusion"], "strong"))
     for step in finding["story"]:
         yield Row.step(seconds(step["time_ns"]), step["sentence"], is_trouble=step["is_trouble"])
+    if "scope" in finding:
+        yield Row.labelled("steps", finding["scope"])
     yield from map(Row.quoted, (*abridged(finding["quoted"]), *finding.get("requests", ())))
     yield from (Row.labelled("wait", sentence) for sentence in finding["waits"])
     if "refused" in finding:

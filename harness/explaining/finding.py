@@ -19,7 +19,6 @@ from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run import Cause, Finding, RunDocument, StoryStep, anomaly_of, is_about
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.cause import (
-    FEW_FAULTS,
     conclusion,
     conditions_of,
     delay_in_words,
@@ -30,8 +29,7 @@ from splitbrain.harness.explaining.cause import (
     without_replays,
 )
 from splitbrain.harness.explaining.diagnosis import PRINTED_MAX, Diagnosis
-from splitbrain.harness.explaining.records import Step, Story
-from splitbrain.harness.explaining.story import Stories
+from splitbrain.harness.explaining.story import Step, Stories, Story
 from splitbrain.harness.history.faults import FaultSpan, Status
 from splitbrain.harness.history.history import History
 from splitbrain.harness.impact import figures
@@ -126,6 +124,12 @@ class Findings:
             return self._rebuilt(*chosen, stored)
         return self._built(*chosen, Reduced(self._untested_cause(*chosen)))
 
+    def sequence(self, finding: Finding, anomaly: Anomaly) -> Story | None:
+        """Returns the whole run of a finding, unless it is long and no reduction has left it as the smallest."""
+        is_smallest = bool(finding["cause"]["trials"]) and "smallest" not in finding
+        confirmed = [] if "smallest" in finding else finding["cause"]["faults"]
+        return self._stories.whole(anomaly, confirmed) if is_smallest or self._stories.is_short else None
+
     def _rebuilt(self, claim: str, anomaly: Anomaly, stored: Finding) -> Finding:
         """Builds a finding with what another one says about its cause."""
         finding = self._built(claim, anomaly, Reduced(stored["cause"]))
@@ -136,7 +140,7 @@ class Findings:
         return finding
 
     def _chosen(self, claim: str | None, wanted: Wanted) -> tuple[str, Anomaly] | None:
-        """Returns the stored finding's violation if it is wanted, or else the most telling one of the first claim."""
+        """Returns the stored finding's violation if it is wanted, or else the clearest one of the first claim."""
         candidates = {
             judged.id: anomalies
             for judged in self._claims
@@ -148,7 +152,7 @@ class Findings:
                 if same := [anomaly for anomaly in anomalies if is_about(stored, anomaly)]:
                     return id, same[0]
         for id, anomalies in candidates.items():
-            return id, self._stories.most_telling(anomalies) or anomalies[0]
+            return id, self._stories.clearest(anomalies) or anomalies[0]
         return None
 
     def _untested_cause(self, claim: str, anomaly: Anomaly) -> Cause:
@@ -173,11 +177,8 @@ class Findings:
         history, cause = self._history, reduced.cause
         fewest = [self._faults[id] for id in cause.get("fewest", ()) if id in self._faults]
         # If a smaller run tells the story, this violation may have come from another fault of the same type.
-        needed = [fault.id for fault in fewest] if len(fewest) <= FEW_FAULTS and not reduced.smallest else []
-        story = (self._stories.of(anomaly, needed) if anomaly.type else None) or Story("", ())
-        steps = story.steps
-        if "requests" in anomaly.details:  # they show the same operations in the user's terms
-            steps = [step for step in steps if step.fault]
+        confirmed = [] if reduced.smallest else cause["faults"]
+        story = (self._stories.of(anomaly, confirmed) if anomaly.type else None) or Story("", ())
         quoted = quoted_log(anomaly)
         finding: Finding = {
             "claim": claim,
@@ -190,7 +191,7 @@ class Findings:
             "proof": list(anomaly.ops),
             "quoted": quoted if "log" in anomaly.details else [],
             "requests": [] if "log" in anomaly.details else quoted,
-            "story": list(map(_document, steps)),
+            "story": list(map(_document, story.steps)),
             "waits": self._diagnosis.of_violation(anomaly, PRINTED_MAX) if anomaly.type else [],
             "loss": self._loss,
             "cause": cause,
@@ -198,6 +199,8 @@ class Findings:
             "tested": replays_in_words(cause),
             "next": reduced.next or self._next_command(claim, cause),
         }
+        if story.scope:
+            finding["scope"] = story.scope
         if "delay" in cause:  # the checker's words for it would claim a loss
             finding |= {"headline": delay_in_words(cause["delay"]), "extent": "", "loss": ""}
         elif anomaly.details.get(IS_LOST):

@@ -1,291 +1,235 @@
-"""Tells the story of a violation: the few recorded steps that concern its subject, backwards from the proof.
+"""Tells the story of a violation: everything that a small run has recorded, or else what concerns its subject.
 
-A story states only what was recorded, and never blames a fault. It says that something did not happen only if a
-complete record shows that, and never because a search for a value found nothing.
+A story states only what was recorded, and marks a fault only if replays have confirmed it. It says that something did
+not happen only if a complete record shows that.
 
-`subject` finds what a violation concerns, and `case` collects what the `records` have about it. `Stories` gathers the
-steps, including the `call_steps` and the `disk_steps`, and keeps those that fit a screen.
+`subject` finds what a violation concerns, and `case` sorts the events of the `records` into rings around it. A story
+has as many whole rings as fit, with their repeats folded. No event is chosen for its own sake.
 """
 
-import math
-import re
-import sys
-from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
-from itertools import pairwise
+from bisect import bisect_right
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
+from itertools import chain
 
-from splitbrain.harness.contracts.abilities import HELD_CALL, REPLACED, WAITED_S
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.explaining.call_steps import (
-    answer_steps,
-    call_step,
-    holder_steps,
-    path_steps,
-    quoted,
-    race_steps,
-    troubled_steps,
-)
-from splitbrain.harness.explaining.case import Case, similar_writes, storage_of, trail_of
-from splitbrain.harness.explaining.disk_steps import disk_steps, fault_losses, overwriting_steps, subject_losses
-from splitbrain.harness.explaining.records import (
-    LATE_NS,
-    TASK_NS,
-    Records,
-    Step,
-    Story,
-    action_in_words,
-    calls_between,
-    capitalized,
-    faults_in_words,
-    joined,
-    nodes_of,
-    token_pattern,
-)
-from splitbrain.harness.explaining.subject import Cited, change_of, subject_of
-from splitbrain.harness.history.faults import Effect, FaultSpan, phase_marks
+from splitbrain.harness.explaining.answers import ROWS_MAX
+from splitbrain.harness.explaining.calls import Call
+from splitbrain.harness.explaining.case import Case
+from splitbrain.harness.explaining.events import Answer, Event, Harm, Line
+from splitbrain.harness.explaining.records import Records
+from splitbrain.harness.explaining.subject import subject_of
+from splitbrain.harness.explaining.trail import similar_writes
+from splitbrain.harness.explaining.words import joined
+from splitbrain.harness.explaining.work import Work
+from splitbrain.harness.history.faults import FaultSpan
 from splitbrain.harness.history.history import History
 from splitbrain.harness.running.assessment import ANOMALIES_MAX
-from splitbrain.harness.test_output.logs import Severity, severity
-from splitbrain.harness.timeline.entries import PROMPT_NS, Entry, looks_like_error, seconds, text_shape
-from splitbrain.harness.timeline.packets import CLIENT
-from splitbrain.harness.timeline.values import IS_LOST, Access, Sought, accesses_before
-from splitbrain.harness.verdicts.failovers import failovers
+from splitbrain.harness.timeline.entries import seconds
+from splitbrain.harness.timeline.values import IS_LOST, Sought
 
-# The steps from the logs: the fatal error, changes of leader, and rare lines from the time of the trouble.
+STEPS_MAX = 40
+"""A reader takes in this many steps at once."""
 
-_LINES_MAX = 2
-_CHARS_MAX = 100
+_DIAGRAM_STEPS_MAX = 1000
+"""Once their repeats are folded, the events of a reduced run are far fewer. This many add 200 kB to a page."""
 
-_RARE_MAX = 8
-"""A kind of line that a run has more often tells of no single event."""
+_REPEATS_MIN = 4
+"""Fewer equal events are not folded if there is room, because their order among others may be a race."""
 
-_REACTION_NS = 1_000_000_000
-"""A node logs its reaction to the start or the end of a fault within this time."""
+_START_SHARE = 1 / 10
+"""The share of the steps that the nodes' first start may take. A longer one is mostly banners."""
 
-_PREFIX = re.compile(
-    r"^(?:\[\d+\] |\d+:[A-Z] )?"
-    r"\[?(?:\d[\d/-]+[ T]|\d\d \w{3} \d{4} )?\d\d:\d\d:[\d:.,+Z]+\]? "
-    r"(?:UTC )?(?:\[\d+\] )?(?:INFO )?"
-)
-"""Matches a line's own timestamp, with the process number and the harmless level that stand beside it."""
+_RING_SHARE = 1 / 3
+"""The share of the steps that one ring may take before all other rings around the subject have had their turn."""
 
-_OF_SIMULATOR = re.compile(r"-- (?:start, incarnation|end of incarnation|paused|resumed after)\b")
-"""Matches what the simulator of Python stores adds to a node's log. The faults tell of the same events."""
-
-_CHANGE_OF_ROLE = re.compile(r"(?i)\blead(?:er|ing|s)|primary|master|promot|elected|t(?:akes?|aking|ook) over")
-_CHANGE_OF_STATE = re.compile(
-    r"(?i)snapshot|checkpoint|compact|merg|migrat|recover|replay|restor|truncat|discard|ignor|skip|dropp|expir|lease"
-    r"|roll(?:ed|ing)? ?back|abort|giv\w+ up|shut"
-)
-_ECHO = re.compile(
-    r"(?i)refused|reset by|CONNRESET|timed? ?out|deadline|\bEOF\b|broken pipe|unreachable|closed|cancel|dial "
-    r"|^Traceback|^\s|^Exception occurred|^During handling"
-)
-"""Matches an error that only echoes a fault, and the frame of a stack trace."""
+_WITHIN_INSTANT = (Work, Line, Call, Answer, Harm)
+"""The events of one virtual instant have no recorded order. This is the usual one."""
 
 
-def log_steps(case: Case) -> Iterator[Step]:
-    """Yields the most telling lines first."""
-    logged = case.records.logged(-sys.maxsize, case.subject.end_ns)
-    lines = [line for line in logged if not (line.source.startswith("command-") or _OF_SIMULATOR.match(line.text))]
-    kinds: defaultdict[bytes, list[Entry]] = defaultdict(list)
-    for line in lines:
-        kinds[text_shape(line.text)].append(line)
-    reported = [line for line in lines if line.node == case.subject.node and line.text in case.subject.text]
-    for line in [line for line in reported if severity(line.text) >= Severity.ERROR][-1:]:
-        yield _step(case, line, is_trouble=True)
-    rare = [line for line in lines if len(kinds[text_shape(line.text)]) <= _RARE_MAX]
-    yield from _changes_of_role(case, [line for line in rare if _CHANGE_OF_ROLE.search(line.text)], lines)
-    telling = [*_about_subject(case, lines), *_reactions(case, list(kinds.values()))]
-    yield from (_step(case, line) for line in list(dict.fromkeys(telling))[:_LINES_MAX])
+@dataclass(frozen=True, slots=True)
+class Step:
+    """Something that happened. The `sentence` names its nodes itself; `node`, `peer` and `peers` are for diagrams.
+
+    `fault` is the ID of the fault that the step injects.
+    """
+
+    time_ns: int
+    sentence: str
+    node: str = ""
+    peers: Sequence[str] = ()
+    is_trouble: bool = False
+    fault: str = ""
+    is_lost: bool = False
+
+    @property
+    def peer(self) -> str:
+        return self.peers[0] if self.peers else ""
 
 
-def _changes_of_role(case: Case, announcements: Sequence[Entry], lines: Sequence[Entry]) -> Iterator[Step]:
-    """Yields the last announcement of each node of the proof, and the last two of all, if the leader has changed."""
-    subject = case.subject
-    since_ns = min([case.begun_ns, *(fault.injected_at_ns for fault in case.faults)])
-    recent = [line for line in announcements if since_ns <= _time(line) <= subject.bad_ns]
-    if not recent:
-        changes = [one for one in failovers(case.records.history) or () if since_ns <= one.time_ns <= subject.bad_ns]
-        for change in changes[-1:]:
-            sentence = f"{change.successor} has taken over from {change.former} as the primary by now."
-            yield Step(change.time_ns, sentence, change.successor)
-        return
-    latest = {line.node: line for line in announcements if _time(line) <= subject.bad_ns}
-    actors = [*case.answering[:1], *([subject.write.node] if subject.write else [])]
-    last_lines = {line.node: line for line in lines}
-    for line in dict.fromkeys([recent[-1], *(latest[node] for node in actors if node in latest), *recent[-2:]]):
-        is_outdated = line is not recent[-1] and line is last_lines[line.node] and line.node in case.answering
-        yield _step(case, line, remark=f", and nothing more by {seconds(subject.end_ns)}" if is_outdated else "")
+@dataclass(frozen=True, slots=True)
+class Story:
+    """The steps that concern `subject`, in order. `scope` says whether they are all that the run has recorded.
 
+    `headline` says what went wrong with the subject. It is empty if the violation's proof says that itself.
+    """
 
-def _about_subject(case: Case, lines: Sequence[Entry]) -> list[Entry]:
-    """Returns the first problem that names an ID, or the first event that the answering node logged after a write."""
-    if write := case.subject.write:
-        own = (line for line in lines if line.node in case.answering[:1] and _is_event(line))
-        return [line for line in own if write.start_ns <= _time(line) <= write.end_ns + _REACTION_NS][:1]
-    if not case.name or case.name.isdecimal():  # a bare number may mean anything
-        return []
-    pattern = token_pattern(case.name)
-    naming = (line for line in lines if case.name in line.text and pattern.search(line.text))
-    problems = (line for line in naming if looks_like_error(line) or _ECHO.search(line.text) or _is_event(line))
-    since_ns = min((fault.injected_at_ns for fault in case.faults), default=0)
-    return [line for line in problems if _time(line) >= since_ns][:1]
-
-
-def _reactions(case: Case, kinds: Sequence[Sequence[Entry]]) -> list[Entry]:
-    """Returns the new warnings and rare events from the start or end of a fault, and errors that outlast the faults."""
-    callers = {call.node for call in case.trail.calls if call.is_disturbed}
-    since_ns = min([case.begun_ns, *(fault.injected_at_ns for fault in case.faults)])
-    healed_ns = max((fault.healed_at_ns or fault.end_ns for fault in case.records.faults), default=sys.maxsize)
-    found: list[Entry] = []
-    for lines in kinds:
-        is_new_warning = looks_like_error(lines[0]) and _time(lines[0]) >= since_ns
-        reactions = [line for line in lines if _follows_fault(case, line, callers)]
-        if _ECHO.search(lines[0].text):
-            is_lasting = len(lines) > _RARE_MAX and _time(lines[-1]) - _REACTION_NS > healed_ns
-            found += lines[-1:] if is_new_warning and is_lasting else []
-        elif is_new_warning and lines[0] in reactions:
-            found.append(lines[0])
-        elif _is_event(lines[0]) and len(lines) <= _RARE_MAX:
-            found += reactions[-1:]
-    return sorted(found, key=lambda line: line.node not in case.answering)
-
-
-def _follows_fault(case: Case, line: Entry, callers: Collection[str]) -> bool:
-    met = (fault for fault in case.faults if line.node in callers or line.node in nodes_of(fault))
-    moments_ns = (time_ns for fault in met for time_ns in (fault.injected_at_ns, fault.end_ns, fault.healed_at_ns or 0))
-    return any(0 <= _time(line) - time_ns <= _REACTION_NS for time_ns in moments_ns)
-
-
-def _is_event(line: Entry) -> bool:
-    return bool(_CHANGE_OF_STATE.search(line.text))
-
-
-def _step(case: Case, line: Entry, *, is_trouble: bool = False, remark: str = "") -> Step:
-    text = quoted(_PREFIX.sub("", line.text).strip(), _CHARS_MAX, case.wanted)
-    return Step(_time(line), f"{line.node} logs {text}{remark}.", line.node, is_trouble=is_trouble)
-
-
-def _time(line: Entry) -> int:
-    return line.time_ns or 0
-
-
-ROWS_MAX = 13
-"""The rows that the steps may take. With the rest of a finding, they fit a terminal of 30 rows."""
-
-ROW_CHARS = 86
-"""What is left of 100 columns beside a step's time."""
+    subject: str
+    steps: Sequence[Step]
+    headline: str = ""
+    scope: str = ""
 
 
 class Stories:
-    """The stories of one run."""
+    """The stories of one run. `confirmed` are the IDs of the faults that replays have shown a failure to need."""
 
     def __init__(self, run: RunFolder | None, history: History) -> None:
         self._records = Records(run, history)
         self._told: dict[tuple[object, ...], Story | None] = {}
+        self.is_short = self._records.is_short
 
     @property
     def faults(self) -> list[FaultSpan]:
         """All faults of the run, as the stories name them."""
         return self._records.all_faults
 
-    def of(self, anomaly: Anomaly, needed: Collection[str] = ()) -> Story | None:
-        """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof.
-
-        `needed` are the IDs of the faults that replays have shown the failure to need. Each of them gets a step.
-        """
-        identity = anomaly.type, anomaly.message, frozenset(needed), *anomaly.ops
+    def of(self, anomaly: Anomaly, confirmed: Collection[str] = ()) -> Story | None:
+        """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof."""
+        identity = anomaly.type, anomaly.message, frozenset(confirmed), *anomaly.ops
         if identity not in self._told:
-            self._told[identity] = self._story(anomaly, needed) if self._records.history.has_times else None
+            self._told[identity] = self._story(anomaly, confirmed, STEPS_MAX)
         return self._told[identity]
 
-    def most_telling(self, anomalies: Sequence[Anomaly]) -> Anomaly | None:
+    def whole(self, anomaly: Anomaly, confirmed: Collection[str] = ()) -> Story | None:
+        """Returns the story with room for the whole of a small run."""
+        return self._story(anomaly, confirmed, _DIAGRAM_STEPS_MAX)
+
+    def clearest(self, anomalies: Sequence[Anomaly]) -> Anomaly | None:
         """Returns the first violation that has a story. A lost write comes first, because its claim names it.
 
-        Among equals, a value that the messages were seen to carry comes first. In a short run, some values are such
-        small numbers that they cannot be told from others.
+        Contradictory orders of versions come last, because they name no wrong answer.
         """
+        first = anomalies[:ANOMALIES_MAX]
+        in_order = sorted(first, key=lambda one: (not one.details.get(IS_LOST), one.type == "cyclic-versions"))
+        return next((anomaly for anomaly in in_order if self.of(anomaly)), None)
 
-        def rank(anomaly: Anomaly) -> tuple[bool, ...]:
-            return *_obscurity(anomaly), not self._is_followed(anomaly)
-
-        first = sorted(anomalies[:ANOMALIES_MAX], key=rank)
-        return next((anomaly for anomaly in first if self.of(anomaly)), None)
-
-    def _is_followed(self, anomaly: Anomaly) -> bool:
+    def _story(self, anomaly: Anomaly, confirmed: Collection[str], steps_max: int) -> Story | None:
         records = self._records
-        if not (records.history.has_times and records.calls):
-            return False
-        return bool(trail_of(records, subject_of(records.history, anomaly)).carriers)
-
-    def _story(self, anomaly: Anomaly, needed: Collection[str]) -> Story | None:
-        case = Case(self._records, subject_of(self._records.history, anomaly), needed)
-        subject = case.subject
-        label = subject.label if subject.write else case.name or subject.label
-        proof = list(proof_steps(case, anomaly.message))
-        steps = _fitting([*proof, *fault_steps(case)], list(_details(case)))
-        is_informative = steps and (self._records.run or len(steps) > len(proof))
-        return Story(label, steps, subject.headline) if is_informative else None
-
-
-def _obscurity(anomaly: Anomaly) -> tuple[bool, bool]:
-    """Ranks a lost write first. Contradictory orders of versions rank last, because they name no wrong answer."""
-    return not anomaly.details.get(IS_LOST), anomaly.type == "cyclic-versions"
+        if not records.history.has_times:
+            return None
+        case = Case(records, anomaly, confirmed)
+        subject, page = case.subject, _Page(case, steps_max)
+        # The requests of an API are quoted beside the story, and show its operations in the user's terms.
+        has_requests = "requests" in anomaly.details
+        groups = [group for group in page.groups if not (has_requests and isinstance(group[0], Answer))]
+        if not groups or (records.run is None and all(isinstance(group[0], Answer) for group in groups)):
+            return None
+        label = subject.label if subject.write else case.trail.name or subject.label
+        steps = [_step(case, group) for group in sorted(groups, key=lambda group: _order(group[0]))]
+        return Story(label, steps, subject.headline, _scope(records, label, page.omitted))
 
 
-def _details(case: Case) -> Iterator[Step]:
-    """Yields the steps that may be left out, the most important first.
+_Group = list[Event]
+"""An event and its repeats."""
 
-    A node's own work on its files comes last if it lost nothing there, and the wrong answer came from elsewhere.
-    """
-    storage = storage_of(case)
-    stops = [fault for fault in case.records.faults if storage and fault.id == storage.stop.id]
-    losses = list(subject_losses(storage)) if storage else []
-    own_work = list(disk_steps(storage)) if storage else []
-    troubled = list(troubled_steps(case))
-    told = {fault.id for fault in (*case.faults, *stops)} | {step.fault for step in troubled}
-
-    yield from (fault_step(case, stop) for stop in stops)
-    yield from losses
-    if storage and (losses or storage.node in case.answering[:1]):
-        yield from own_work
-    if case.needed or not losses:
-        unexplained = [] if storage and storage.copies else stops
-        for fault in (*case.main_faults, *unexplained):
-            yield from fault_losses(case, fault, losses, storage)
-    if not case.records.faults:
-        yield from overwriting_steps(case)
-    races = list(race_steps(case))
-    yield from races
-    yield from troubled
-    if not (losses or races or troubled):
-        yield from holder_steps(case)
-    yield from answer_steps(case)
-    yield from other_faults_step(case, told)
-    yield from log_steps(case)
-    yield from path_steps(case)
-    yield from surrounding_steps(case)
-    yield from own_work
+_Folding = Callable[[Event], object]
+"""Returns a key that is equal for an event and its repeats."""
 
 
-def _fitting(required: Sequence[Step], optional: Sequence[Step]) -> list[Step]:
-    """Returns the required steps and the first optional ones that fit the rows, in order of time."""
-    chosen: dict[object, Step] = {}
-    rows = 0
-    for place, step in enumerate([*required, *optional]):
-        identity = step.fault or (step.time_ns, step.node, step.peer, "" if step.peer else step.sentence)
-        own_rows = math.ceil(len(step.sentence) / ROW_CHARS)
-        if identity not in chosen and (place < len(required) or rows + own_rows <= ROWS_MAX):
-            chosen[identity] = step
-            rows += own_rows
-    return sorted(chosen.values(), key=_order)
+class _Page:
+    """The rings of a case that fit a number of steps. Each is folded as little as the room allows."""
+
+    def __init__(self, case: Case, steps_max: int) -> None:
+        self._case, self._steps_max = case, steps_max
+        self._seen: set[Event] = set(case.proof)
+        self._shown: dict[int, list[_Group]] = {}
+        self._rings: list[list[Event]] = []
+
+        faults_ns = sorted(time_ns for fault in case.records.faults for time_ns in (fault.start_ns, fault.end_ns))
+        writes_ns = sorted([*faults_ns, *case.writes_ns])
+        foldings: list[_Folding] = [
+            lambda event: event.shape,
+            lambda event: (event.shape, bisect_right(faults_ns, event.time_ns)),
+            lambda event: (event.shape, event.exact, bisect_right(writes_ns, event.time_ns)),
+        ]
+        share = round(steps_max * _RING_SHARE)
+        for events in case.core():
+            self._add(events, foldings[0], share, may_cut=True)
+        for events in case.surroundings():
+            self._add(events, foldings[0], share)
+        self._unfold(foldings[:2])
+        rest = case.rest()
+        if case.records.is_short or steps_max > STEPS_MAX:
+            for events in rest:
+                self._add((event for event in events if event.time_ns >= 0), foldings[0], steps_max)
+        self._unfold(foldings)
+        self._unfold(foldings[-1:], _REPEATS_MIN)
+        self._add((event for event in chain(*rest) if event.time_ns < 0), foldings[0], round(steps_max * _START_SHARE))
+        told = {event for group in self.groups for event in group}
+        self.omitted = {event.kind for event in chain(*rest, *self._rings) if event not in told and event.time_ns >= 0}
+
+    @property
+    def groups(self) -> list[_Group]:
+        return [*([event] for event in self._case.proof), *(group for ring in self._shown.values() for group in ring)]
+
+    @property
+    def _room(self) -> int:
+        return self._steps_max - len(self._case.proof) - sum(map(len, self._shown.values()))
+
+    def _add(self, events: Iterable[Event], fold: _Folding, limit: int, *, may_cut: bool = False) -> None:
+        """Adds the events that no closer ring has. Of a ring that is too large, it may keep both ends."""
+        ring = sorted(dict.fromkeys(event for event in events if event not in self._seen), key=_order)
+        self._seen.update(ring)
+        self._rings.append(ring)
+        limit = max(min(limit, self._room), 0)
+        if len(groups := self._folded(ring, fold)) <= limit:
+            self._shown[len(self._rings) - 1] = groups
+        elif may_cut:
+            self._shown[len(self._rings) - 1] = [*groups[: limit // 2], *groups[len(groups) - (limit + 1) // 2 :]]
+
+    def _unfold(self, foldings: Iterable[_Folding], repeats_min: int = 2) -> None:
+        for fold in foldings:
+            for place, ring in enumerate(self._rings):
+                shown = len(self._shown.get(place, ()))
+                groups = self._folded(ring, fold, repeats_min) if self._room > 0 else []
+                if shown < len(groups) <= shown + self._room:
+                    self._shown[place] = groups
+
+    def _folded(self, ring: Iterable[Event], fold: _Folding, repeats_min: int = 2) -> list[_Group]:
+        groups: dict[object, _Group] = {}
+        for event in ring:
+            groups.setdefault((fold(event), self._case.remarks.get(event)), []).append(event)
+        parts = ([group] if len(group) >= repeats_min else [[event] for event in group] for group in groups.values())
+        return list(chain(*parts))
 
 
-def _order(step: Step) -> tuple[int, bool, bool]:
+def _order(event: Event) -> tuple[int, int, bool]:
     """Within one instant, a node's last work comes first, then the fault, and then what the fault did."""
-    return step.time_ns, step.is_trouble, not step.fault
+    kind = _WITHIN_INSTANT.index(type(event)) if type(event) in _WITHIN_INSTANT else len(_WITHIN_INSTANT)
+    return event.time_ns, kind, bool(event.node)
+
+
+def _step(case: Case, group: _Group) -> Step:
+    event, last = group[0], group[-1]
+    sentence = event.sentence(case.focus) + case.remarks.get(event, "")
+    if len(group) > 1:
+        is_exact = all(other.exact == event.exact for other in group)
+        repeats = f"{len(group):,} times" if is_exact else f"and {len(group) - 1:,} more like it"
+        sentence += f" ({repeats}, until {seconds(last.time_ns)})"
+    peers = event.peers if isinstance(event, Call) else [event.peer] * bool(event.peer)
+    is_wrong = isinstance(event, Answer) and event.is_wrong
+    fault = event.fault if isinstance(event, Harm) and not event.node else ""
+    is_guilty = isinstance(event, Harm) and event.fault in case.confirmed and bool(fault or event.has_taken_subject)
+    is_lost = isinstance(event, Call) and event.entry.is_error and event.entry.arrived_ns is None
+    return Step(event.time_ns, f"{sentence}.", event.node, peers, is_wrong or is_guilty, fault, is_lost)
+
+
+def _scope(records: Records, label: str, omitted: Collection[str]) -> str:
+    unread = ["messages"] * records.has_gaps + ["operations"] * (len(records.history) > ROWS_MAX)
+    if omitted := sorted({*omitted, *unread}):
+        return f"those that concern {label}; `splitbrain logs` has the other {joined(omitted)}"
+    return "everything that the run recorded" + ("" if records.calls else ", which includes no messages")
 
 
 def sought_values(history: History, anomalies: Sequence[Anomaly]) -> list[Sought]:
@@ -296,183 +240,3 @@ def sought_values(history: History, anomalies: Sequence[Anomaly]) -> list[Sought
     writes += [write for subject in subjects[:1] for write in similar_writes(history, subject)]
     ids = [clue.id for subject in subjects for clue in subject.clues if not clue.is_serial]
     return [*(write.sought for write in writes), *(Sought(None, id, 0) for id in ids[:ANOMALIES_MAX])]
-
-
-# The steps for the operations of a proof.
-
-_WAIT = re.compile(r"splitbrain waited (\d+ s) for the system to settle")
-
-
-def proof_steps(case: Case, message: str) -> Iterator[Step]:
-    """Yields the write in question, and the operations without which the violation with `message` is not proven."""
-    if write := case.subject.write:
-        yield _outcome(case, write)
-    wait = _WAIT.search(message)
-    for cited in case.subject.cited:
-        if cited.is_needed:
-            yield _cited_step(case, cited, wait[1] if wait else "")
-
-
-def surrounding_steps(case: Case) -> Iterator[Step]:
-    """Yields the start of a slow write, the reads that narrow the harm down, and a concurrent write."""
-    write = case.subject.write
-    if write and write.end_ns - write.start_ns > LATE_NS and (write.is_ok or write.has_failed):
-        yield Step(write.start_ns, f"{capitalized(change_of(write))} begins on {write.node}.", CLIENT, write.node)
-    for cited in case.subject.cited:
-        if not cited.is_needed:
-            yield Step(cited.end_ns, f"{cited.sentence}.", cited.node, CLIENT)
-    if not case.has_faults:
-        yield from _concurrent_writes(case)
-
-
-def _outcome(case: Case, write: Access) -> Step:
-    change, node = change_of(write), write.node
-    if (size := case.records.value_size) and write.value is not None:
-        change += f" (a value padded to {size:,} bytes)"
-    if write.has_failed:
-        return Step(write.end_ns, f"{node} reports that {change} has failed.", node, CLIENT)
-    if not write.is_ok:
-        sentence = f"{capitalized(change)} begins on {node}, and is not acknowledged in time."
-        return Step(write.start_ns, sentence, CLIENT, node)
-    acknowledged_ns = _acknowledged_ns(case, write)
-    if any(acknowledged_ns < stop.end_ns for stop in case.records.stops(node, write.start_ns, acknowledged_ns - 1)):
-        sentence = f"The client gets the acknowledgement of {change}, which {node} sent before it stopped."
-        return Step(write.end_ns, sentence, node, CLIENT)
-    is_read_elsewhere = any(cited.is_wrong and cited.node != node for cited in case.subject.cited)
-    solitude = _solitude(case, write) if is_read_elsewhere else ""
-    return Step(acknowledged_ns, f"{node} acknowledges {change}{solitude}.", node, CLIENT)
-
-
-def _acknowledged_ns(case: Case, write: Access) -> int:
-    """Returns the time at which the node sent its reply, if that was recorded, or else that of the reply's arrival.
-
-    A node that stores a value only after its reply may have done so by the time at which the client gets it.
-    Calls within one virtual instant have no recorded order, so the reply counts as the last of them.
-    """
-    requests = calls_between(case.records.calls, write.start_ns, write.end_ns)
-    own = (call.entry for call in requests if (call.node, call.peer) == (CLIENT, write.node))
-    sent_ns = next((entry.replied_ns for entry in own if entry.answered_ns == write.end_ns), None)
-    return write.end_ns if sent_ns is None else sent_ns + 1
-
-
-def _cited_step(case: Case, cited: Cited, wait: str) -> Step:
-    sentence = cited.sentence
-    final = phase_marks(case.records.history).get("final")
-    if final and cited.start_ns >= final.time and sentence.startswith("A read"):
-        sentence = f"The final{sentence.removeprefix('A')}"
-        sentence += f", after splitbrain has waited {wait}" if wait else ""
-    elif cited.is_read and cited.is_wrong:
-        is_slow = cited.end_ns - cited.start_ns > LATE_NS
-        sentence += _solitude(case, cited) if case.subject.is_missed else ""
-        sentence += f"; the read began at {seconds(cited.start_ns)}" if is_slow else ""
-    return Step(cited.end_ns, f"{sentence}.", cited.node, CLIENT, cited.is_wrong)
-
-
-def _solitude(case: Case, operation: Cited | Access) -> str:
-    """Says that a node answered on its own, if the complete record of its messages shows that."""
-    node = operation.node
-    own = [call for call in case.records.calls if node in (call.node, call.peer) and call.is_internal]
-    if case.records.has_gaps or not own:
-        return ""
-    # An exchange may consist of several packets, and only the arrival of the last one is known.
-    begun = [call for call in own if call.time_ns <= operation.end_ns]
-    recently_lost = [call for call in begun if call.entry.is_error and call.time_ns + TASK_NS >= operation.start_ns]
-    during = [*recently_lost, *(call for call in begun if call.end_ns >= operation.start_ns)]
-    if not any(call.node == node and (call.entry.is_error or call.effect_ns >= operation.start_ns) for call in during):
-        return ", without sending a request to another node"
-    has_heard = any(call.entry.arrived_ns if call.peer == node else call.entry.answered_ns for call in during)
-    return "" if has_heard else ", without hearing from another node"
-
-
-def _concurrent_writes(case: Case) -> Iterator[Step]:
-    """Yields a write that overlaps the missed one, or else the first two overlapping writes to the subject's key."""
-    subject = case.subject
-    if subject.key is None or (subject.write and not subject.is_missed):
-        return
-    accesses = accesses_before(case.records.history, subject.key, subject.bad_ns)
-    writes = [write for write in accesses if not write.is_read and write.is_ok and write.end_ns >= case.begun_ns]
-    missed = subject.write
-    if subject.older:  # the writes of other values have left no trace in the wrong answer
-        writes = [write for write in writes if write.value == subject.older.value]
-    pairs = [(missed, other) for other in writes if other.value != missed.value] if missed else pairwise(writes)
-    for first, second in pairs:
-        if second.start_ns < first.end_ns and first.start_ns < second.end_ns:
-            overlap = f"which began at {seconds(second.start_ns)} and overlapped {change_of(first)}"
-            sentence = f"{second.node} acknowledges {change_of(second)}, {overlap}."
-            yield Step(second.end_ns, sentence, second.node, CLIENT)
-            return
-
-
-# The steps for the faults themselves. They say what splitbrain did, and never that it caused the failure.
-
-_LISTED_CHARS_MAX = 120
-"""A list of faults of this length fits two rows."""
-
-
-def fault_steps(case: Case) -> Iterator[Step]:
-    """Yields a step for each of the `main_faults`, and one for the other faults of a case."""
-    yield from (fault_step(case, fault) for fault in case.main_faults)
-    if earlier := [fault for fault in case.faults if fault not in case.main_faults]:
-        period = f"between now and {seconds(max(fault.end_ns for fault in earlier))}"
-        start_ns = min(fault.injected_at_ns for fault in earlier)
-        yield Step(start_ns, f"splitbrain injects {faults_in_words(earlier)} {period}.", is_trouble=True)
-
-
-def fault_step(case: Case, fault: FaultSpan) -> Step:
-    """Tells of a fault. One that only lost or held a message is told by that message."""
-    call = None if fault.has(Effect.RESTARTS) else case.records.hit_by(fault)
-    if call and (call.is_delayed or call.entry.is_error):
-        return call_step(case, call)
-    is_signal = "signal" in fault.resolved
-    # Any other stop may have waited for its moment, and begins when it is confirmed.
-    is_stop = fault.has(Effect.RESTARTS) and not fault.has(Effect.IMPAIRS) and not is_signal
-    sentence = f"splitbrain {action_in_words(fault)}{_ending(fault)}."
-    if is_stop or HELD_CALL in fault.resolved:
-        time_ns = fault.start_ns - round(fault.resolved.get(WAITED_S, 0) * 1e9)
-        return Step(time_ns, sentence, is_trouble=True, fault=fault.id)
-    if not fault.has(Effect.RESTARTS) and fault.start_ns - fault.injected_at_ns > PROMPT_NS:
-        sentence += f" The fault is in effect by {seconds(fault.start_ns)}."
-    return Step(fault.injected_at_ns, sentence, is_trouble=True, fault=fault.id)
-
-
-def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
-    """Yields one step for the faults that were active meanwhile, and whose IDs are not among the `told`.
-
-    Faults that missed the subject may fall into the same period, so the step claims neither a total nor a full list.
-    """
-    if not (others := [fault for fault in case.active_faults if fault.id not in told]):
-        return
-    period = f"between now and {seconds(max(fault.end_ns for fault in others))}"
-    if len(listed := faults_in_words(others)) > _LISTED_CHARS_MAX:
-        faults = "Other faults" if told else "Faults"
-        yield Step(others[0].injected_at_ns, f"{faults} are active {period}; the report lists them.")
-    else:
-        yield Step(others[0].injected_at_ns, f"The other faults {period} include {listed}.")
-
-
-def _ending(fault: FaultSpan) -> str:
-    if fault.has(Effect.IMPAIRS) and fault.has(Effect.RESTARTS):
-        return f", and cuts the power at {seconds(fault.end_ns)}"
-    if fault.has(Effect.SKEWS) and fault.description.undo:  # the correction is often the jump that matters
-        return f"; the time jumps to its true value at {seconds(fault.end_ns)}"
-    if not fault.has(Effect.RESTARTS):
-        return f", until {seconds(fault.end_ns)}" if fault.description.undo else ""
-    nodes = nodes_of(fault)
-    if killed := fault.resolved.get("killed_after_grace"):
-        return f", and kills {joined(killed)} at {seconds(fault.start_ns)}"
-    if "signal" in fault.resolved:
-        return f"; {'it has' if len(nodes) == 1 else 'they have'} exited by {seconds(fault.start_ns)}"
-    if REPLACED in fault.resolved:
-        return _ending_of_one_process(fault)
-    restart = f", and restarts {'it' if len(nodes) == 1 else 'them'} at {seconds(fault.end_ns)}"
-    moved = [evidence.measured for evidence in fault.nodes.values() if "former_address" in evidence.measured]
-    moves = [f"{move['address']} instead of {move['former_address']}" for move in moved]
-    return f"{restart} with the address {joined(moves)}" if moves else restart
-
-
-def _ending_of_one_process(fault: FaultSpan) -> str:
-    stopped = [node for node in nodes_of(fault) if node not in fault.resolved[REPLACED]]
-    if not stopped:
-        return f"; a new process has replaced it by {seconds(fault.start_ns)}"
-    down = f"from {seconds(fault.start_ns)} until a restart at {seconds(fault.end_ns)}"
-    return f"; it is not replaced on {joined(stopped)}, where all processes are down {down}"

@@ -9,7 +9,8 @@ from itertools import accumulate, zip_longest
 from typing import NamedTuple
 
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.explaining.records import Clue, capitalized, clues_of, plain_value, token_pattern, tokens_in
+from splitbrain.harness.explaining.clues import Clue, clues_of, token_pattern, tokens_in
+from splitbrain.harness.explaining.words import capitalized, plain_value, verbatim
 from splitbrain.harness.history.events import COMMAND
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.history import History
@@ -28,6 +29,7 @@ from splitbrain.harness.verdicts.witness import invocations_of
 
 _OPERATIONS_MAX = 4
 _VALUE_CHARS_MAX = 44
+_ELEMENTS_MAX = 6
 
 _ROWS_MAX = 20_000
 """The number of events that are searched for the origin of a value."""
@@ -97,7 +99,7 @@ class Subject:
 
 
 def subject_of(history: History, anomaly: Anomaly) -> Subject:
-    rows = [row for row in sorted(invocations_of(history, anomaly)) if _is_of_client(history[row])]
+    rows = [row for row in sorted(invocations_of(history, anomaly)) if is_of_client(history[row])]
     if not rows:
         return _uncopied(history, anomaly) or _reported(history, anomaly)
     cited = [access for row in rows for access in accesses_of(history, row)]
@@ -131,6 +133,7 @@ def _missed(value: MissedValue) -> Subject:
         wrong = f"{_reading(read)} returns {plain_value(read.value, _VALUE_CHARS_MAX)}, and not {write.value}"
     else:
         wrong = f"{_reading(read)} lacks {write.value}"
+        wrong += f": it returns {plain_value(read.value, _VALUE_CHARS_MAX)}" * (len(read.values) <= _ELEMENTS_MAX)
     sightings = value.sightings[-1:] if write.is_ok else value.sightings[:1]
     shown = "nothing" if write.value is None else write.value
     verb = "returns" if write.replaces else "has"
@@ -302,11 +305,11 @@ def _reported(history: History, anomaly: Anomaly) -> Subject:
 def _cited_operations(history: History, rows: Sequence[int], names: Mapping[int, str] | None = None) -> list[Cited]:
     """Tells of the first operation and the last ones. The one that ends last shows the violation."""
     kept = [*rows[:1], *rows[1:][1 - _OPERATIONS_MAX :]]
-    cited = sorted((_operation(history, row, (names or {}).get(row, "")) for row in kept), key=lambda op: op.end_ns)
+    cited = sorted((operation_at(history, row, (names or {}).get(row, "")) for row in kept), key=lambda op: op.end_ns)
     return [*cited[:-1], *(last._replace(is_wrong=True) for last in cited[-1:])]
 
 
-def _operation(history: History, row: int, name: str) -> Cited:
+def operation_at(history: History, row: int, name: str = "") -> Cited:
     start, completion = history[row], history.completion(row)
     end = start if completion is None else history[completion]
     node = server_of(start, end)
@@ -323,7 +326,7 @@ def _operation(history: History, row: int, name: str) -> Cited:
         sentence = f"{node} completes {request}"
     else:
         outcome = "fails" if end.type is Type.FAIL else "has an unknown outcome"
-        reason = f": `{plain_value(end.error, _VALUE_CHARS_MAX)}`" if end.error else ""
+        reason = f": {verbatim(plain_value(end.error))}" if end.error else ""
         sentence = f"{name or 'The request'} {request} {outcome} on {node}{reason}"
     return Cited(node, start.time, end.time, sentence, is_read=start.f == "read")
 
@@ -333,7 +336,7 @@ def _origin(history: History, value: object, key: object, until_ns: int) -> Acce
     types, end = history.types(), bisect_right(history.column("time"), until_ns)
     origins: list[Access] = []
     for row in range(max(end - _ROWS_MAX, 0), end):
-        if types[row] == Type.INVOKE and _is_of_client(start := history[row]) and start.value is not None:
+        if types[row] == Type.INVOKE and is_of_client(start := history[row]) and start.value is not None:
             accesses = list(accesses_of(history, row)) or [_as_write(history, start)]
             origins += (access for access in accesses if not access.is_read and access.value == value)
     origins = [write for write in origins if str(write.key) == str(key)] or origins
@@ -346,7 +349,7 @@ def _as_write(history: History, start: Operation) -> Access:
     return Access(start.f, start.key, start.value, server_of(start, end), start.time, end.time, is_ok, (), has_failed)
 
 
-def _is_of_client(op: Operation) -> bool:
+def is_of_client(op: Operation) -> bool:
     return (op.process or 0) >= 0 and op.f != COMMAND
 
 

@@ -45,6 +45,16 @@ def test_the_report_opens_with_the_story_and_counts_requests(tmp_path: Path) -> 
     assert "The operations to scale" not in html
 
 
+def test_a_small_run_is_drawn_as_a_sequence_diagram(tmp_path: Path) -> None:
+    undelivered = message(5, "bank web", "POST /paid <img src=x>", is_error=True, arrived_ns=None)
+    html = report(failed(tmp_path, "ticket 7", [*BOOKINGS, message(4.5, "web db", "INSERT 7"), undelivered]))
+    heads, *rows = parse(html).one("section", id="sequence").all("tr")
+    assert [head.text for head in heads.all("th")] == ["Time", "web", "bank", "db", "Step"]
+    cells = [[" ".join(cell.classes[1:]) for cell in row.all("td")[1:-1]] for row in rows]
+    assert cells[-2:] == [["east source", "west east", "west rightwards"], ["east missed", "west source", ""]]
+    assert "<img src=x>" in rows[-1].text and not rows[-1].all("img")
+
+
 @pytest.mark.long
 @pytest.mark.browser
 def test_the_story_is_on_the_first_screen_and_accessible(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from splitbrain.harness.campaign.essentials.plans import CONTENTION, RESTART_WIT
 from splitbrain.harness.contracts.aimed_faults import WHOLE, is_in_start
 from splitbrain.harness.contracts.checker import Claim
 from splitbrain.harness.contracts.workload import traits_of
-from splitbrain.harness.explaining.records import joined
+from splitbrain.harness.explaining.words import joined
 from splitbrain.harness.history.events import DEFAULT_CLAIMS
 from splitbrain.harness.history.faults import covers
 from splitbrain.harness.plans.factories import make

@@ -12,8 +12,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.explaining.records import Story
-from splitbrain.harness.explaining.story import Stories, sought_values
+from splitbrain.harness.explaining.story import Stories, Story, sought_values
 from splitbrain.harness.replay.supervisor_logs import DiskQuery, disk_calls_in
 from splitbrain.harness.timeline import exchanges, logs
 from splitbrain.harness.timeline.entries import Entry
@@ -69,7 +68,7 @@ def told(
     disk: Disk | None = None,
     messages: Sequence[Entry] = (),
     anomaly: Anomaly | None = None,
-    needed: Sequence[str] = (),
+    confirmed: Sequence[str] = (),
 ) -> Story:
     """Returns the story of an anomaly, by default of a stale read that cites the script's first two operations."""
     run, history = RunFolder(path), script.history()
@@ -78,7 +77,15 @@ def told(
         query = DiskQuery(ns(100), sought_values(history, [anomaly]))
         logs.write_disk_calls(run, disk_calls_in(io.BytesIO(disk.log), 0, query))
     exchanges.write_exchanges(run, messages, [])
-    return Stories(run, history).of(anomaly, needed)
+    return Stories(run, history).of(anomaly, confirmed)
+
+
+def long_load(script: Script | None = None) -> Script:
+    """Adds so many reads of another key that a story keeps to its subject."""
+    script = script or Script()
+    for number in range(70):
+        script.op(0.1 + number / 1000, "n9", key="9")
+    return script
 
 
 def text(story: Story) -> str:

@@ -80,8 +80,10 @@ def test_without_disk_calls_a_loss_is_a_step_but_not_said_to_have_taken_the_valu
         script.fault(f"power-{number}", at_s, at_s + 0.2, {"n1": applied(files=[LOG])})
     history = stale_read(script)
     story = Stories(None, history).of(about_the_clients(history))
-    [loss] = [step.sentence for step in story.steps if step.sentence.startswith("`log` on n1 lost")]
-    assert "including" not in loss and "power-5" not in [step.fault for step in story.steps]
+    losses = {step.sentence for step in story.steps if step.sentence.startswith("`log` on n1 lost")}
+    assert losses == {"`log` on n1 lost 607 of its 1,923 bytes."} and "power-5" not in [
+        step.fault for step in story.steps
+    ]
 
 
 def wait(since_s: float, until_s: float, peer_state: str = "silent", **fields: Any) -> dict[str, Any]:

@@ -1,12 +1,13 @@
 """Faults have plain names, and a message is quoted by the fields that matter."""
 
+import json
 from typing import Any
 
 import pytest
 
 from splitbrain.harness.contracts.aimed_faults import description_of_hit
-from splitbrain.harness.explaining.call_steps import quoted
-from splitbrain.harness.explaining.records import faults_in_words
+from splitbrain.harness.explaining.fault_words import faults_in_words
+from splitbrain.harness.explaining.words import quoted
 from splitbrain.harness.history.faults import FaultDescription, FaultSpan, Status
 
 
@@ -49,13 +50,13 @@ def test_faults_are_named_in_order_of_time(name: str) -> None:
 
 QUOTATIONS = {
     "short": ('200 OK {"id":57}', "`{id: 57}`"),
-    "fields": (
-        '{"term":4,"round":91,"type":"log","previous":[1024,3],"entries":[[4,["write",2,57]]]}',
-        "`{term: 4, …, type: log, …, entries: [[4, [write, 2, 57]]]}`",
+    "record": (
+        json.dumps({"term": 4, "entries": [{"item": item, "removed": True} for item in range(50, 70)]}),
+        "`{term: 4, entries: […, {item: 57, removed: true}, …]}`",
     ),
-    "counter": (
-        '{"index":57,"comment":"nothing that matters in this story","more":"neither","value":57}',
-        "`{index: 57, …, value: 57}`",
+    "fields": (
+        '{"index":3,"comment":"nothing that matters in this story","more":"neither","last":"no","value":57}',
+        "`{index: 3, comment: nothing that matters in this story, more: neither, …, value: 57}`",
     ),
     "list": (f"PUT /guests {list(range(20, 50))}", "`PUT /guests […, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49]`"),
     "padded": (f"PUT /kv/4 v57-0{'a' * 500}", "`PUT /kv/4 v57-…`"),

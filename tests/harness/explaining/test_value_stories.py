@@ -9,8 +9,8 @@ import pytest
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.protocol import EXCUSES_WRITES
-from splitbrain.harness.documents.run_directory import Epoch, RunFolder
-from splitbrain.harness.explaining.story import ROW_CHARS, ROWS_MAX, Stories
+from splitbrain.harness.documents.run_directory import RunFolder
+from splitbrain.harness.explaining.story import STEPS_MAX, Stories
 from splitbrain.harness.history.faults import Effect, FaultDescription, fault_spans
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.plans import stored
@@ -46,49 +46,16 @@ def many_kills(script: Script) -> Script:
     return script
 
 
-def test_of_many_restarts_the_first_after_the_last_read_that_had_the_value_is_told(tmp_path: Path) -> None:
-    assert faults(told(tmp_path, many_kills(stale()))) == ["kill-3"]
-    assert faults(told(tmp_path, many_kills(stale()).op(8, key="4", value=57))) == ["kill-4"]
-
-
-def test_without_disk_calls_none_of_many_restarts_is_singled_out(tmp_path: Path) -> None:
-    script = stale()
-    for at_s in range(6, 12):
-        script.fault(f"kill-{at_s}", at_s, at_s + 0.5, ["n1"])
-    story = told(tmp_path, script)
-    assert faults(story) == [] and "6 kills of n1" in text(story)
-
-
-def test_a_sighting_on_another_node_does_not_clear_a_restart(tmp_path: Path) -> None:
-    assert faults(told(tmp_path, many_kills(stale()).op(19, "n2", key="4", value=57))) == ["kill-3"]
-
-
-def test_each_needed_fault_has_a_step_and_the_others_are_only_listed(tmp_path: Path) -> None:
-    script = stale("n2").fault("clock-1", 1, 2, ["n3"]).fault("pause-1", 6, 7, ["n3"])
-    story = told(tmp_path, script, needed=["clock-1"])
-    assert "; the time jumps to its true value at 2.000 s." in text(story)
-    assert faults(story) == ["clock-1"] and "faults between now and 7.000 s include a pause of n3." in text(story)
-
-
-def test_faults_that_are_too_many_to_name_are_not_counted(tmp_path: Path) -> None:
-    script = stale("n2").fault("clock-1", 1, 2, ["n3"])
-    for at_s in range(6, 16):
-        script.fault(f"pause-{at_s}", at_s, at_s + 0.5, [f"n{at_s}"])
-    story = told(tmp_path, script, needed=["clock-1"])
-    assert "Other faults are active between now and 15.500 s; the report lists them." in text(story)
-
-
 def test_a_register_is_followed_to_its_latest_value(tmp_path: Path) -> None:
     story = told(tmp_path, many_kills(stale().op(8, f="write", key="4", value=58)))
-    assert (story.subject, faults(story)) == ("the value 58 of key 4", ["kill-4"])
-    assert "57" not in text(story)
+    assert story.subject == "the value 58 of key 4"
 
 
 def test_a_lost_element_is_told_with_the_final_read_and_the_wait(tmp_path: Path) -> None:
-    script = Script().op(1, f="add", key="4", value=57).op(95, key="4", value=[]).op(1.2, key="4", value=[])
+    script = Script().op(1, f="add", key="4", value=57).op(95, key="4", value=[31])
     says = "57 is missing; splitbrain waited 90 s for the system to settle"
     story = told(tmp_path, script.phase("final", 94), anomaly=citing(script, 0, 1, says=says, type="lost"))
-    assert text(story).splitlines()[1:] == ["The final read of key 4 on n1 lacks 57, after splitbrain has waited 90 s."]
+    assert text(story).endswith("on n1 lacks 57: it returns [31], after splitbrain has waited 90 s.")
 
 
 def test_a_padded_value_is_said_to_be_padded(tmp_path: Path) -> None:
@@ -125,7 +92,7 @@ def test_a_message_to_a_paused_node_waits_there(tmp_path: Path) -> None:
     ("outcome", "ending"),
     [
         ("dropped by partition-1", ", which is lost."),
-        ("never arrived", ", which has not arrived by 20.010 s."),
+        ("never arrived", ", which does not arrive."),
         ("the node was down", ", but n2 is down."),
         ("held at a paused node", "."),
     ],
@@ -133,20 +100,6 @@ def test_a_message_to_a_paused_node_waits_there(tmp_path: Path) -> None:
 def test_an_undelivered_message_has_only_its_recorded_fate(tmp_path: Path, outcome: str, ending: str) -> None:
     undelivered = message(5.001, "n1 n2", "SET 4 57", **UNDELIVERED | {"outcome": outcome})
     assert f"n1 sends n2 `SET 4 57`{ending}\n" in text(told(tmp_path, stale("n2"), messages=[undelivered]))
-
-
-@pytest.mark.parametrize(
-    ("request_text", "is_found"),
-    [
-        ("SET kv/4 57", True),
-        ('{"key":4,"stamp":9,"value":57}', True),
-        ('{"term":4,"index":57}', False),
-        ("SET kv/4 570", False),
-    ],
-)
-def test_a_message_carries_the_value_only_with_its_key(tmp_path: Path, request_text: str, is_found: bool) -> None:
-    story = told(tmp_path, stale("n2"), messages=[late(6, "n1 n2", request_text, 21)])
-    assert ("which arrives only at 21.000 s" in text(story)) == is_found
 
 
 @pytest.mark.parametrize("steps", [[1], [["delete", 4]], [["cas", 4, 1, 2]], [[[], 4, 1]]])
@@ -162,22 +115,9 @@ def test_of_two_concurrent_writes_the_story_follows_that_of_the_proof(tmp_path: 
     assert story.subject == f"the value {new} of key x"
 
 
-def test_a_value_that_the_search_misses_is_not_said_to_be_unsent(tmp_path: Path) -> None:
-    """The search finds the older value on its way, but the newer one travels in a compressed batch."""
-    messages = [
-        message(4.001, "n1 n2", "SET 4 31"),
-        message(5.001, "n1 n2", "BATCH x9f"),
-        message(20.001, "n2 n1", "?"),
-    ]
-    assert text(told(tmp_path, outdated(), messages=messages)).splitlines() == [
-        "n1 acknowledges the write of 57 to key 4.",
-        "A read of key 4 on n2 returns the older 31.",
-    ]
-
-
 def test_an_older_value_that_arrives_later_is_shown(tmp_path: Path) -> None:
     messages = [late(4.001, "n1 n2", "SET 4 31", 6), message(5.001, "n1 n2", "SET 4 57")]
-    assert "n2 only now gets `SET 4 31`, sent by n1 at 4.001 s." in text(told(tmp_path, outdated(), None, messages))
+    assert "n2 only now gets `SET 4 31`, sent by n1 at 4.001 s" in text(told(tmp_path, outdated(), None, messages))
 
 
 def test_under_a_wrong_clock_both_timestamps_are_shown(tmp_path: Path) -> None:
@@ -191,51 +131,9 @@ def test_a_read_of_an_unfinished_write_is_a_step(tmp_path: Path) -> None:
     script = Script().op(5.1, key="4", value=57).op(5.2, "n2", key="4").op(5, f="write", key="4", value=57, took=1)
     assert text(told(tmp_path, script, messages=[late(5.001, "n1 n2", "SET 4 57", 5.9)])).splitlines() == [
         "The write of 57 to key 4 begins on n1, and is not acknowledged in time.",
-        "n1 sends n2 `SET 4 57`, which arrives only at 5.900 s.",
         "A read of key 4 on n1 returns 57.",
         "A read of key 4 on n2 returns null, without sending a request to another node.",
-    ]
-
-
-def test_a_random_read_of_a_client_is_no_next_stage(tmp_path: Path) -> None:
-    script, messages = stale(), [message(5.001, "n1 db", "SET 4 57")]
-    for at_s, value in ((5.5, 58), (6, 59)):
-        script.op(at_s, f="write", key="6", value=value)
-        messages += [message(at_s, "n1 db", f"SET 6 {value}"), message(at_s + 0.1, "n1 db", "GET x", f"6 {value}")]
-    assert "For comparison" not in text(told(tmp_path, script, messages=messages))
-
-
-def test_the_next_stage_of_similar_values_is_shown_for_comparison(tmp_path: Path) -> None:
-    script = Script().op(5, "api", f="add", key="4", value=57).op(20, "api", key="4", value=[])
-    messages = [message(5.001, "api db", "INSERT 4 57", source="#1"), late(5.002, "api db", "COMMIT", 7, source="#1")]
-    for at_s, value in ((5.5, 58), (6, 59)):
-        script.op(at_s, "api", f="add", key="6", value=value)
-        messages += [message(at_s, "api db", f"INSERT 6 {value}"), message(at_s + 0.1, "job view", f"SADD 6 {value}")]
-    steps = text(told(tmp_path, script, messages=messages)).splitlines()
-    assert "For comparison: after `INSERT 6 58`, job sends view `SADD 6 58`." in steps
-    assert "db only now gets `COMMIT`, sent by api at 5.002 s." in steps
-
-
-def test_an_invalidation_before_the_commit_is_shown(tmp_path: Path) -> None:
-    messages = [
-        message(5.001, "n1 db", "UPDATE key 4 to 57", source="#1"),
-        message(5.002, "n1 cache", "DEL price:4"),
-        message(5.003, "n1 db", "COMMIT", source="#1"),
-    ]
-    assert "n1 sends cache `DEL price:4`.\nn1 sends db `COMMIT`." in text(told(tmp_path, outdated(), None, messages))
-
-
-def test_changes_of_leader_and_new_warnings_are_steps_but_echoes_and_usual_lines_are_not(tmp_path: Path) -> None:
-    lines = [(1, "n2", "became leader in term 1"), (4.5, "n1", "became leader in term 2"), (4.7, "n2", "WARN no space")]
-    lines += [(at_s, "n2", words) for at_s in range(1, 20) for words in ("WARN slow disk", "ERROR connection refused")]
-    folder = RunFolder(tmp_path)
-    folder.write_epoch(Epoch(0, 0))
-    folder.output.write_text("".join(f"{ns(at_s)}\t{node}\tlog\t{words}\n" for at_s, node, words in sorted(lines)))
-    steps = text(told(tmp_path, stale("n2").cut("partition-1", 4, 21, SIDES))).splitlines()
-    assert [step for step in steps if " logs " in step] == [
-        "n2 logs `became leader in term 1`.",
-        "n1 logs `became leader in term 2`.",
-        "n2 logs `WARN no space`.",
+        "n2 only now gets `SET 4 57`, sent by n1 at 5.001 s, and replies `ok`.",
     ]
 
 
@@ -253,17 +151,6 @@ def test_a_counter_is_told_from_its_last_possible_value(tmp_path: Path, last: in
     assert story.headline == f"Counter 0 was {last}, although its additions came to {total}."
 
 
-@pytest.mark.parametrize(
-    ("second", "ending"),
-    [("[[0, 4]]", "; it is the same request as at 3.001 s."), ("[[0, 4], [2, 1]]", ".")],
-    ids=["same", "longer"],
-)
-def test_a_counter_that_is_too_high_shows_a_repeated_request(tmp_path: Path, second: str, ending: str) -> None:
-    messages = [message(3.001, "n1 db", "POST /add [[0, 4]]", **LOST), message(4, "n1 db", f"POST /add {second}")]
-    story = told(tmp_path, counter(11), messages=messages, anomaly=citing(counter(11), 0))
-    assert f"n1 sends db `POST /add {second}`{ending}" in text(story)
-
-
 @pytest.mark.parametrize("f", ["add", "order", "a-plugins-change"])
 def test_a_doubled_value_shows_the_lost_reply_and_the_repeat_whatever_its_type(tmp_path: Path, f: str) -> None:
     script = Script().op(9, key="4", value=[57, 57]).op(3, f=f, key="4", value=57, took=2)
@@ -271,15 +158,8 @@ def test_a_doubled_value_shows_the_lost_reply_and_the_repeat_whatever_its_type(t
     messages += [message(6, "n1 db", "LIST 4", "57 57", **LOST)]
     story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0, says="57 appears 2 times"))
     assert story.headline == "The value 57 of key 4 was written once, but returned twice."
-    assert "but n1 does not get that.\nn1 sends db `ADD 4 57`; it is the same request as at 3.001 s." in text(story)
+    assert "does not get through.\nn1 sends db `ADD 4 57`." in text(story)
     assert not any(step.is_trouble and "LIST" in step.sentence for step in story.steps)
-
-
-def test_a_message_to_two_replicas_is_no_repeated_request(tmp_path: Path) -> None:
-    script = Script().op(9, key="4", value=[57, 57]).op(3, f="add", key="4", value=57)
-    messages = [message(3.001, f"n1 {peer}", "ADD 4 57") for peer in ("n2", "n3")]
-    story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0, says="57 twice"))
-    assert story.subject == "the value 57 of key 4" and "same request" not in text(story)
 
 
 def test_a_message_that_is_taken_twice_shows_both_deliveries(tmp_path: Path) -> None:
@@ -334,7 +214,7 @@ def test_a_second_holder_of_a_lock_is_told_with_the_restarts_in_between(tmp_path
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_any_proof_gets_a_short_story_in_order_with_its_needed_faults(tmp_path: Path, seed: int) -> None:
+def test_any_proof_gets_a_short_story_in_order_with_only_its_confirmed_faults_marked(tmp_path: Path, seed: int) -> None:
     random, script, nodes = Random(seed), Script(), ["n1", "n2", "db"]
     values = [None, 7, 57, "a17", [], [57, 57], [7, [57]], [["r", 4, None], ["append", 4, 57]], {"a": 1}]
     for _ in range(12):
@@ -353,34 +233,12 @@ def test_any_proof_gets_a_short_story_in_order_with_its_needed_faults(tmp_path: 
     ]
     anomaly = citing(script, *random.sample(range(12), random.randint(1, 6)), says=random.choice(["57", "a17", ""]))
     needed = [fault.id for fault in random.sample(fault_spans(script.history()), random.randint(0, 2))]
-    story = told(tmp_path, script, messages=messages, anomaly=anomaly, needed=needed)
+    story = told(tmp_path, script, messages=messages, anomaly=anomaly, confirmed=needed)
     times_ns = [step.time_ns for step in story.steps]
     assert times_ns == sorted(times_ns)
-    assert sum(-(-len(step.sentence) // ROW_CHARS) for step in story.steps) <= ROWS_MAX
+    assert len(story.steps) <= STEPS_MAX
     assert all(step.sentence.endswith(".") for step in story.steps)
-    assert set(needed) <= set(faults(story))
-
-
-def test_a_change_that_a_paused_node_sends_on_an_old_read_is_shown(tmp_path: Path) -> None:
-    messages = [
-        message(3.001, "n1 db", "GET count:0", "3"),
-        message(4, "n2 db", "SET count:0 5"),
-        message(4.901, "n1 db", "SET count:0 7"),
-    ]
-    script = counter(11).fault("pause-1", 3.002, 4.9, ["n1"])
-    steps = text(told(tmp_path, script, messages=messages, anomaly=citing(script, 0))).splitlines()
-    assert [step for step in steps if " sends " in step] == [
-        "n1 sends db `GET count:0`, and gets `3`.",
-        "n2 sends db `SET count:0 5`.",
-        "n1 sends db `SET count:0 7`, just after its pause.",
-    ]
-
-
-def test_a_wrong_total_shows_the_last_requests_of_a_node_that_was_stopped_earlier(tmp_path: Path) -> None:
-    script = Script().op(9, key=None, value={"a": 90, "b": 100}).fault("kill-1", 3, 4, ["coordinator"])
-    messages = [message(2.999, "coordinator shard1", "POST /commit/t7")]
-    story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0))
-    assert faults(story) == ["kill-1"] and story.steps[0].sentence == "coordinator sends shard1 `POST /commit/t7`."
+    assert {step.fault for step in story.steps if step.fault and step.is_trouble} == set(needed) & set(faults(story))
 
 
 def test_a_one_way_request_counts_as_asking_another_node(tmp_path: Path) -> None:
@@ -397,43 +255,6 @@ def test_a_recording_with_gaps_shows_no_absence(tmp_path: Path) -> None:
     exchanges.write_exchanges(RunFolder(tmp_path), [message(3, "n2 n1", "hello")], [f"9 {exchanges.OMITTED_NOTE}."])
     story = Stories(RunFolder(tmp_path), script.history()).of(citing(script, 0, 1, type="stale-read"))
     assert "without" not in text(story)
-
-
-def test_a_write_that_overlapped_the_lost_one_is_told_only_in_a_run_without_faults(tmp_path: Path) -> None:
-    script = stale().op(5.005, f="write", key="4", value=58).op(0.1, f="write", key="4", value=1)
-    overlap = "n1 acknowledges the write of 58 to key 4, which began at 5.005 s and overlapped the write of 57"
-    assert overlap in text(told(tmp_path, script))
-    assert "overlapped" not in text(told(tmp_path, script.fault("pause-1", 6, 7, ["n1"])))
-
-
-def test_the_requests_that_passed_a_missed_value_by_are_told(tmp_path: Path) -> None:
-    copying = [message(4.9, "n2 n1", "GET /copy", "[31]"), message(5.1, "n2 n1", "GET /position", "8")]
-    polls = [message(at_s, "n2 n1", "GET /changes/8", "[]") for at_s in (5.2, 5.3)]
-    story = text(told(tmp_path, stale("n2"), messages=[*copying, message(5.1, "n3 n1", "GET /health"), *polls]))
-    assert [story.count(path) for path in ("/copy", "/position", "/changes", "/health")] == [1, 1, 1, 0]
-
-
-def test_each_nodes_next_change_of_the_place_that_got_a_lost_value_is_told(tmp_path: Path) -> None:
-    trims = [
-        message(at_s, f"{node} db", f"LTRIM inbox {at_s} -1") for at_s, node in ((5.2, "w1"), (5.3, "w1"), (6, "w2"))
-    ]
-    others = [message(5.1, "n1 db", "RPUSH inbox 4 58"), message(5.15, "w1 db", "DEL other")]
-    story = text(told(tmp_path, stale(), messages=[message(5.001, "n1 db", "RPUSH inbox 4 57"), *others, *trims]))
-    assert "w1 sends db `LTRIM inbox 5.2 -1`" in story and "w2 sends db `LTRIM inbox 6 -1`" in story
-    assert not any(part in story for part in ("5.3 -1", "58", "DEL"))
-
-
-def test_a_change_that_a_stop_left_unanswered_is_told_if_the_value_was_not_seen_to_be_lost(tmp_path: Path) -> None:
-    fetch = message(5.2, "worker n1", "FETCH jobs 2", "", outcome="no reply", is_error=True, answered_ns=None)
-    sentence = "worker sends n1 `FETCH jobs 2`, and gets no reply."
-    assert sentence in text(told(tmp_path, stale().fault("kill-1", 5.21, 5.5, ["n1"]), messages=[fetch]))
-    assert sentence not in text(told(tmp_path, stale().fault("kill-1", 5.21, 5.5, ["n2"]), messages=[fetch]))
-
-
-def test_three_faults_before_the_write_share_a_step(tmp_path: Path) -> None:
-    script = many_kills(stale()).fault("kill-5", 3, 3.5, ["n1"])
-    story = told(tmp_path, script, needed=["kill-1", "kill-2", "kill-5", "kill-3"])
-    assert faults(story) == ["kill-3"] and "3 kills of n1 between now and 3.500 s" in text(story)
 
 
 def differing(**copies: str | None) -> Anomaly:
@@ -471,49 +292,10 @@ def test_no_value_is_said_to_be_missing_from_copies_that_differ_otherwise(
 def test_a_read_that_outlasts_the_write_is_told(tmp_path: Path, answered_s: float, is_told: bool) -> None:
     read = message(3, "n1 db", "GET /prices/4", "null", answered_ns=ns(answered_s))
     story = told(tmp_path, stale(), messages=[read, message(5.001, "n1 db", "PUT /prices/4 57")])
-    assert ("n1 gets `null` from db, in reply to `GET /prices/4` of 3.000 s." in text(story)) == is_told
-
-
-def test_the_late_reply_with_the_older_value_displaces_other_reads_and_writes(tmp_path: Path) -> None:
-    messages = [
-        message(3, "n1 db", "GET /prices/4", "12", answered_ns=ns(4.99)),
-        message(4.5, "n1 db", "GET /prices/4", "31", answered_ns=ns(5.005)),
-        message(5.001, "n1 db", "PUT /prices/4 57"),
-        message(5.002, "n1 db", "PUT /prices/4 58"),
-        message(5.003, "n1 db", "GET /prices/4", "null", answered_ns=ns(6)),
-    ]
-    script = outdated("n1").op(4.995, f="write", key="4", value=58)
-    assert text(told(tmp_path, script, messages=messages)).splitlines() == [
-        "n1 sends db `PUT /prices/4 57`.",
-        "n1 gets `31` from db, in reply to `GET /prices/4` of 4.500 s.",
-        "n1 acknowledges the write of 57 to key 4.",
-        "A read of key 4 on n1 returns the older 31, without sending a request to another node.",
-    ]
-
-
-def test_the_fetch_of_a_batch_is_told_without_usual_errors_or_the_work_on_other_items(tmp_path: Path) -> None:
-    batch = '{"args":[4,56],"id":"receipt0056"} {"args":[4,57],"id":"receipt0057"}'
-    messages = [message(at_s, "job n1", "CLIENT SETINFO x", "ERR unknown") for at_s in (1, 6.01)]
-    messages += [message(6, "job n1", "FETCH jobs", batch), message(6.2, "job n1", "ACK receipt0056")]
-    steps = text(told(tmp_path, stale().fault("kill-1", 6.21, 7, ["job"]), messages=messages))
-    assert "FETCH" in steps and "SETINFO" not in steps and "ACK" not in steps
-
-
-def test_of_two_late_changes_the_one_like_the_lost_write_is_told(tmp_path: Path) -> None:
-    messages = [
-        late(1, "n1 db", "POST /locks/4", 9),
-        late(3, "n1 db", "PUT /guests/4 [12]", 8),
-        message(5.001, "n1 db", "PUT /guests/4 [57]"),
-        message(20.001, "n1 db", "GET /guests/4", "[12]"),
-    ]
-    script = Script().op(5, f="write", key="4", value=57).op(20, key="4", value=12).op(3, f="write", key="4", value=12)
-    steps = text(told(tmp_path, script, messages=messages))
-    assert "db only now gets `PUT /guests/4 [12]`, sent by n1 at 3.000 s." in steps and "locks" not in steps
-
-
-def test_a_late_write_is_not_told_if_the_read_did_not_return_its_value(tmp_path: Path) -> None:
-    messages = [late(3, "n1 db", "SET 4 12", 8), message(5.001, "n1 db", "SET 4 57")]
-    assert "SET 4 12" not in text(told(tmp_path, stale(), messages=messages))
+    assert (
+        "n1 gets `null` from db, in reply to `GET /prices/4`, sent at 3.000 s."
+        in text(story).partition("write of 57")[2]
+    ) == is_told
 
 
 def test_a_value_that_the_node_had_returned_gives_way_to_the_latest_write(tmp_path: Path) -> None:

@@ -31,9 +31,10 @@ def test_pytest_and_the_terminal_print_the_same_story(project: Project) -> None:
     checked = project.splitbrain("check", str(run), "--verbose").stdout
     steps = json.loads((run / "verdict.json").read_text())["finding"]["story"]
     assert all(step["sentence"] in output and step["sentence"] in checked for step in steps), output
-    lost, repeated = (step["sentence"] for step in steps if step["peer"] == "db")
-    assert "PUT /kv/order-17 1" in lost and "does not get that" in lost and "the same request as at" in repeated
-    assert "does not get that" in (run / "report.html").read_text()
+    sent = (step["sentence"] for step in steps if step["peer"] == "db")
+    lost, repeated = (sentence for sentence in sent if "PUT /kv/order-17 1" in sentence)
+    assert "does not get through" in lost and "does not get through" not in repeated
+    assert "does not get through" in (run / "report.html").read_text()
     assert "2 of 3 requests served" in checked
 
 
