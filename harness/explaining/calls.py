@@ -182,8 +182,8 @@ def _with_broadcasts_joined(calls: Iterable[Call]) -> list[Call]:
     for call in calls:
         content = call.node, call.words, call.reply, call.fate
         first = latest.get(content)
-        is_joined = first and call.sent_ns - first.sent_ns <= _BROADCAST_NS and call.peer not in first.peers
-        if first and is_joined and call.time_ns == call.sent_ns and not call.resumed_ns:
+        is_at_once = first and call.time_ns - first.sent_ns <= _BROADCAST_NS and not call.resumed_ns
+        if first and is_at_once and {call.node, call.peer}.isdisjoint(first.peers):
             first.peers.append(call.peer)
             first.connection = ""
         else:
