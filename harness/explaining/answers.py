@@ -7,7 +7,15 @@ from collections.abc import Iterator
 from splitbrain.harness.explaining.calls import TASK_NS
 from splitbrain.harness.explaining.events import Answer
 from splitbrain.harness.explaining.records import Records
-from splitbrain.harness.explaining.subject import Cited, Subject, change_of, is_of_client, operation_at
+from splitbrain.harness.explaining.subject import (
+    ELEMENTS_MAX,
+    Cited,
+    Subject,
+    change_of,
+    is_of_client,
+    operation_at,
+    reading,
+)
 from splitbrain.harness.explaining.words import capitalized, joined
 from splitbrain.harness.history.faults import phase_marks
 from splitbrain.harness.history.history import History
@@ -25,20 +33,24 @@ _FINAL_READS_NS = 1_000_000_000
 """The final reads of all nodes end within this time."""
 
 
-def answers_until(records: Records, end_ns: int) -> Iterator[Answer]:
-    """Yields the latest operations that began until a time."""
+def answers_until(records: Records, subject: Subject) -> Iterator[Answer]:
+    """Yields the latest operations that began until the violation."""
     history = records.history
-    types, end = history.types(), bisect_right(history.column("time"), end_ns)
+    types, end = history.types(), bisect_right(history.column("time"), subject.end_ns)
     for row in range(max(end - ROWS_MAX, 0), end):
-        if types[row] == Type.INVOKE and is_of_client(start := history[row]):
-            write = next(accesses_of(history, row), None) if start.f in ("write", "add", "append") else None
-            if write and write.is_ok:
-                yield _outcome(records, write)
-                continue
-            operation = operation_at(history, row)
-            if types[history.completion(row) or row] not in (Type.OK, Type.FAIL):  # only its beginning is known
-                operation = operation._replace(end_ns=operation.start_ns)
-            yield _answer(records, operation, None if start.key is None else str(start.key))
+        if types[row] != Type.INVOKE or not is_of_client(start := history[row]):
+            continue
+        access = next(accesses_of(history, row), None) if start.f in ("write", "add", "append", "read") else None
+        if access and access.is_ok and not access.is_read:
+            yield _outcome(records, access)
+            continue
+        operation, write = operation_at(history, row), subject.write
+        if types[history.completion(row) or row] not in (Type.OK, Type.FAIL):  # only its beginning is known
+            operation = operation._replace(end_ns=operation.start_ns)
+        elif access and write and access.key == write.key and len(access.values) > ELEMENTS_MAX:
+            verb = "has" if access.has(write.value) else "lacks"
+            operation = operation._replace(sentence=f"{reading(access)} {verb} {write.value}")
+        yield _answer(records, operation, None if start.key is None else str(start.key))
 
 
 def proof_of(records: Records, subject: Subject, message: str) -> Iterator[Answer]:

@@ -36,7 +36,7 @@ class Case:
         self.records, self.subject, self.confirmed = records, subject, confirmed
         self._proof = list(proof_of(records, subject, anomaly.message))
         told = {(answer.start_ns, *sorted((answer.node, answer.peer))) for answer in self._proof}
-        answers = answers_until(records, subject.end_ns)
+        answers = answers_until(records, subject)
         self._answers = [one for one in answers if (one.start_ns, *sorted((one.node, one.peer))) not in told]
         self._answers = [answer for answer in self._answers if answer.time_ns <= subject.end_ns]
         has_operations = bool(self._proof or self._answers) and not subject.is_test
@@ -96,10 +96,12 @@ class Case:
         yield self._requests
         yield self._answers if self.records.is_short else [answer for answer in answers if answer.key == subject.key]
         yield [line for line in news if severity(line.words) >= Severity.WARNING]
-        yield carriers_of(calls, subject.older) if subject.older else []
+        yield having(carriers_of(calls, subject.older), subject.key) if subject.older else []
+        if write := subject.write:  # another change of the key may have raced with the write
+            yield having((call for call in calls if abs(call.time_ns - write.end_ns) <= TASK_NS), subject.key)
         yield news
         yield [work for work in self._meanwhile(self._work) if work.node in followed and not work.is_routine]
-        yield [call for call in calls if call.is_disturbed]
+        yield [call for call in calls if call.is_disturbed and call.entry.arrived_ns]  # a fault tells of the others
         yield [] if subject.is_missed else self.trail.carriers  # a repeat may have doubled the subject
         yield [] if self.trail.carriers else having(calls, subject.key)
         yield self._faults

@@ -29,7 +29,9 @@ from splitbrain.harness.verdicts.witness import invocations_of
 
 _OPERATIONS_MAX = 4
 _VALUE_CHARS_MAX = 44
-_ELEMENTS_MAX = 6
+
+ELEMENTS_MAX = 6
+"""A longer result is told only by whether it has the subject."""
 
 _ROWS_MAX = 20_000
 """The number of events that are searched for the origin of a value."""
@@ -128,16 +130,16 @@ def _missed(value: MissedValue) -> Subject:
         wrong = f"{read.node} gives the offset of {write.value} to {read.value}"
     elif write.replaces:
         older = "the older " * (value.kept is not None and read.value is not None)
-        wrong = f"{_reading(read)} returns {older}{plain_value(read.value, _VALUE_CHARS_MAX)}"
+        wrong = f"{reading(read)} returns {older}{plain_value(read.value, _VALUE_CHARS_MAX)}"
     elif read.f == "dequeue":
-        wrong = f"{_reading(read)} returns {plain_value(read.value, _VALUE_CHARS_MAX)}, and not {write.value}"
+        wrong = f"{reading(read)} returns {plain_value(read.value, _VALUE_CHARS_MAX)}, and not {write.value}"
     else:
-        wrong = f"{_reading(read)} lacks {write.value}"
-        wrong += f": it returns {plain_value(read.value, _VALUE_CHARS_MAX)}" * (len(read.values) <= _ELEMENTS_MAX)
+        wrong = f"{reading(read)} lacks {write.value}"
+        wrong += f": it returns {plain_value(read.value, _VALUE_CHARS_MAX)}" * (len(read.values) <= ELEMENTS_MAX)
     sightings = value.sightings[-1:] if write.is_ok else value.sightings[:1]
     shown = "nothing" if write.value is None else write.value
     verb = "returns" if write.replaces else "has"
-    seen = [_cited(read, f"{_reading(read)} {verb} {shown}", is_needed=not write.is_ok) for read in sightings]
+    seen = [_cited(read, f"{reading(read)} {verb} {shown}", is_needed=not write.is_ok) for read in sightings]
     permitted = f"no value older than {shown}" if write.replaces else f"a result with {shown}"
     return Subject(
         change_of(write) if write.value is None else _label(write),
@@ -168,10 +170,10 @@ def _returned_twice(history: History, reads: Sequence[Access], words: Sequence[s
         having = [access for access in having if access.is_read]
         twice = next((other for other in having if other.values.count(write.value) > 1), read)
         once = [other for other in having if other.end_ns <= twice.start_ns][-1:]
-        sentences = [(other, f"{_reading(other)} returns {write.value} once") for other in once]
+        sentences = [(other, f"{reading(other)} returns {write.value} once") for other in once]
         cited = [_cited(other, sentence, is_needed=bool(taken)) for other, sentence in sentences]
         how = "twice" if twice.values.count(write.value) > 1 else "again"
-        cited.append(_wrong(twice, f"{_reading(twice)} returns {write.value} {how}", f"{write.value} only once"))
+        cited.append(_wrong(twice, f"{reading(twice)} returns {write.value} {how}", f"{write.value} only once"))
         headline = capitalized(f"{_label(write)} was written once, but returned twice.")
         good_ns = (once or [write])[0].start_ns
         return Subject(_label(write), write.start_ns, good_ns, twice.end_ns, headline, cited, _key(write), write, True)
@@ -187,15 +189,15 @@ def _sum(history: History, reads: Sequence[Access]) -> Subject | None:
     adds = [access for access in accesses if access.f == "add"]
     if not adds or not all(isinstance(add.value, int) and add.value >= 0 for add in adds):
         return None
-    of_node = (reading for reading in _readings(accesses, adds) if reading.read.node == accused.node)
-    readings = [reading for reading in of_node if reading.read.end_ns < accused.end_ns or reading.read == accused]
+    of_node = (one for one in _readings(accesses, adds) if one.read.node == accused.node)
+    readings = [one for one in of_node if one.read.end_ns < accused.end_ns or one.read == accused]
     if not readings or not (sign := readings[-1].excess):
         return None
-    possible = [place for place, reading in enumerate(readings) if reading.excess * sign <= 0]
+    possible = [place for place, one in enumerate(readings) if one.excess * sign <= 0]
     good, bad = readings[possible[-1]] if possible else None, readings[possible[-1] + 1 if possible else 0]
     cited = []
     if good:
-        sentence = f"{_reading(good.read)} returns {good.value:,}, which is possible"
+        sentence = f"{reading(good.read)} returns {good.value:,}, which is possible"
         cited.append(_cited(good.read, sentence, is_needed=False))
     # A claim may let a sum lag for a while, so only the read of the proof shows that additions are missing.
     is_later = sign < 0 and readings[-1] is not bad
@@ -222,7 +224,7 @@ class _Reading(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        return f"{_reading(self.read)} returns {self.value:,}, but the sum is {self.bound}"
+        return f"{reading(self.read)} returns {self.value:,}, but the sum is {self.bound}"
 
 
 def _readings(accesses: Sequence[Access], adds: Sequence[Access]) -> Iterator[_Reading]:
@@ -365,7 +367,7 @@ def _wrong(access: Access, sentence: str, permitted: str) -> Cited:
     return _cited(access, sentence)._replace(is_wrong=True, permitted=permitted)
 
 
-def _reading(read: Access) -> str:
+def reading(read: Access) -> str:
     return f"A {read.f}" + ("" if read.key is None else f" of key {read.key}") + f" on {read.node}"
 
 

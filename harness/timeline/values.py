@@ -33,7 +33,7 @@ _PAYLOAD_BYTES_MIN = 16
 _INTEGERS = ("<I", ">I")
 """A 64-bit integer contains one of these."""
 
-COUNTER_NAMES = "_id|reply_to|term|index|commit|seq|lsn|offset|length|len|epoch|version|view|slot|ballot"
+COUNTER_NAMES = "_id|reply_to|term|index|commit|seq|lsn|offset|length|len|epoch|version|view|slot|ballot|round|prev"
 _COUNTER = re.compile(rf"(?:{COUNTER_NAMES})\W{{0,4}}$".encode(), re.I)
 _LIST_CHARS, _LIST_OPENERS = b"0123456789, \"'", (b"[", b"(", b"{", b":", b"=", b"\t")
 

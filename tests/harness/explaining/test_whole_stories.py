@@ -163,3 +163,11 @@ def test_an_undone_rename_is_told_among_many_power_losses_although_the_value_can
     disk = Disk().at(-1).sync("/").at(11).write(b"\xff", "replica/7.tmp").sync("replica/7.tmp")
     steps = text(told(tmp_path, script, disk.rename("replica/7.tmp", "replica/7").at(12).lose(None, "replica/7")))
     assert "A rename was undone: `replica/7` on n1 got its old name `replica/7.tmp` back; n1 had not synced" in steps
+
+
+def test_a_long_result_is_told_by_whether_it_has_the_value(tmp_path: Path) -> None:
+    others = list(range(100, 200))
+    script = Script().op(5, f="add", key="4", value=57).op(20, key="4", value=others)
+    script.op(6, "n2", key="4", value=[*others, 57]).op(7, "n3", key="4", value=others)
+    steps = text(told(tmp_path, script, anomaly=Anomaly("lost", "", cited(script))))
+    assert "A read of key 4 on n2 has 57.\nA read of key 4 on n3 lacks 57." in steps
