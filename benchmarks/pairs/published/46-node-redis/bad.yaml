@@ -1,0 +1,13 @@
+roles:
+  redis: {command: "sh {folder}/../shared/redis.sh", port: 6379}
+  web:
+    command: node server.js
+    port: 8080
+    after: [redis]
+    environment: {NODE_PATH: "{folder}/bad/node_modules"}
+clients: [web]
+client:
+  http:
+    counter:
+      add: {request: "POST /counters/{key}", body: "{value}", done: 200}
+      read: {request: "GET /counters/{key}", done: {200: body.count}}

@@ -1,0 +1,12 @@
+roles:
+  redis: {command: "sh {folder}/../shared/redis.sh", port: 6379}
+  web:
+    command: "{folder}/bad/server"
+    port: 8080
+    after: [redis]
+clients: [web]
+client:
+  http:
+    counter:
+      add: {request: "POST /counters/{key}", body: "{value}", done: 200}
+      read: {request: "GET /counters/{key}", done: {200: body.count}}
