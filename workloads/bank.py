@@ -39,6 +39,7 @@ class Bank(BaseWorkload):
 
     name: ClassVar[str] = "bank"
     model: ClassVar[str] = "bank"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "transfer": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"transfer": "transfers", "read": "audits"}
     invariants: ClassVar[Mapping[str, str]] = {"bank": "no money is made, lost or overdrawn"}

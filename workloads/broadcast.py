@@ -25,6 +25,7 @@ class Broadcast(BaseWorkload):
 
     name: ClassVar[str] = "broadcast"
     model: ClassVar[str] = "set-full"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "add": WRITE}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (

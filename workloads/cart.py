@@ -31,6 +31,7 @@ class Cart(BaseWorkload):
 
     name: ClassVar[str] = "cart"
     model: ClassVar[str] = "cart"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "add": WRITE, "remove": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"add": "additions", "remove": "removals"}
     invariants: ClassVar[Mapping[str, str]] = {"cart": "no item is lost, doubled or brought back"}

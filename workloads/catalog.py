@@ -29,6 +29,7 @@ class Catalog(BaseWorkload):
     name: ClassVar[str] = "catalog"
     asks_for: ClassVar[Mapping[str, str]] = {"read": "pages", "write": "updates"}
     model: ClassVar[str] = "register"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "write": WRITE}
     invariants: ClassVar[Mapping[str, str]] = {
         "monotonic-reads": "no page goes back in time",

@@ -50,6 +50,7 @@ class Checkout(BaseWorkload):
 
     name: ClassVar[str] = "checkout"
     model: ClassVar[str] = "no_oversell"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "order": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"order": "orders", "read": "stock checks"}
     invariants: ClassVar[Mapping[str, str]] = {

@@ -28,6 +28,7 @@ class Counter(BaseWorkload):
 
     name: ClassVar[str] = "counter"
     model: ClassVar[str] = "counter"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "add": WRITE}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES, LOST_UPDATES)
     expectations: ClassVar[Sequence[str]] = (

@@ -27,6 +27,7 @@ class ExclusiveInserts(BaseWorkload):
 
     name: ClassVar[str] = "exclusive-inserts"
     model: ClassVar[str] = "adya-g2"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"insert": WRITE}
     expectations: ClassVar[Sequence[str]] = ("adya-g2", "availability", "recovers", "replicas-agree")
 

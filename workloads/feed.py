@@ -25,6 +25,7 @@ class Feeds(BaseWorkload):
         mix: relative frequency of additions and reads, keyed by operation name; equal by default.
     """
 
+    has_independent_operations: ClassVar[bool] = True
     add: ClassVar[str]
 
     def __init__(

@@ -31,6 +31,7 @@ class LongFork(BaseWorkload):
 
     name: ClassVar[str] = "long-fork"
     model: ClassVar[str] = "long-fork"
+    has_independent_operations: ClassVar[bool] = True
     expectations: ClassVar[Sequence[str]] = ("long-fork", "lost_writes", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, rate: float = 200, group: int = 8, concurrency: int = 10) -> None:

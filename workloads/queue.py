@@ -35,6 +35,7 @@ class Queue(BaseWorkload):
     blocking: ClassVar[Sequence[str]] = ("dequeue",)
     accepts_stand_ins = True
     model: ClassVar[str] = "queue"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"enqueue": WRITE, "dequeue": CONSUME}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (

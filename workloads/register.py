@@ -51,6 +51,7 @@ class Register(BaseWorkload):
 
     name: ClassVar[str] = "register"
     model: ClassVar[str] = "cas-register"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "write": WRITE, "cas": WRITE}
     detects: ClassVar[Sequence[str]] = (STALE_READS,)
     _racing: ClassVar[Sequence[Mapping[str, object]]] = (

@@ -29,6 +29,7 @@ class Set(BaseWorkload):
 
     name: ClassVar[str] = "set"
     model: ClassVar[str] = "set"
+    has_independent_operations: ClassVar[bool] = True
     _effects: ClassVar = {"read": READ, "add": WRITE}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (

@@ -29,6 +29,7 @@ class Transactions(BaseWorkload):
         writes_per_key: number of writes to any one key after which all keys are replaced; unlimited by default.
     """
 
+    has_independent_operations: ClassVar[bool] = True
     writing: ClassVar[str]
     """The name of the write step, such as `w` or `append`."""
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"writes_per_key": 4},)

@@ -29,6 +29,7 @@ from splitbrain.harness.batch.judged_run import Job, execute
 from splitbrain.harness.batch.machines import choose_pool
 from splitbrain.harness.batch.pool import Pool
 from splitbrain.harness.batch.runner import Runner
+from splitbrain.harness.batch.sent_load import SentLoad, sent_load
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import Series
 from splitbrain.harness.explaining.cause import noise_of
@@ -84,6 +85,8 @@ class Attempt:
     """Why the run says nothing about the cause of the known failure, if so (`evidence`)."""
     noise: Mapping[str, Series] = field(default_factory=dict)
     """The stalls and the splits of a run with noise."""
+    load: SentLoad | None = None
+    """The operations of a run that has failed."""
 
     @property
     def passed(self) -> bool:
@@ -180,6 +183,8 @@ def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, ot
         types = frozenset(anomaly.type for anomaly in violations)
         attempt = replace(attempt, times=RunTimes.of(outcome.history, violations), anomalies=types)
         attempt = replace(attempt, noise=noise_of(outcome.history))
+        if attempt.failed:
+            attempt = replace(attempt, load=sent_load(outcome.experiment, outcome.history, violations, failure.anomaly))
     if not attempt.failed:
         attempt = replace(attempt, doubt=about_absence(failure, outcome))
     elif has_other_text(failure, outcome) or lacks_loss(failure, outcome):

@@ -71,6 +71,10 @@ class Workload:
     finishes_every_client: bool = False
     """Whether each client has its own work to finish. If not, a fixed load leaves the final reads to a few."""
 
+    has_independent_operations: ClassVar[bool] = False
+    """Whether any client may send any operation, whatever the earlier replies were. Unique values must count up from 1.
+    A reduction then writes the values into its script. Otherwise, the workload draws them anew in each replay."""
+
     blocking: ClassVar[Sequence[str]] = ()
     """The operations that may wait for another client indefinitely, so that a key on which they hang is no failure."""
 
@@ -220,12 +224,22 @@ def probed(workload: Workload) -> Workload | None:
     A subclass that replaces the operations of its base class does not inherit the probe, which its clients and
     checkers may not understand.
     """
+    return workload if _inherits(workload, "probe") and workload.probe_keys() else None
+
+
+def has_independent_operations(workload: Workload) -> bool:
+    """Returns the attribute of that name, unless a subclass has replaced the operations."""
+    return workload.has_independent_operations and _inherits(workload, "has_independent_operations")
+
+
+def _inherits(workload: Workload, attribute: str) -> bool:
+    """Returns whether a class of the workload has the attribute, and no subclass of it defines other operations."""
     for owner in workload.__class__.__mro__:
-        if "probe" in vars(owner):
-            return workload if workload.probe_keys() else None
+        if attribute in vars(owner):
+            return True
         if any(name in vars(owner) for name in _DEFINING_THE_LOAD):
             break
-    return None
+    return False
 
 
 # What a workload knows about the conditions of its operations, such as the stock that an order needs.

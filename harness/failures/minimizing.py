@@ -3,30 +3,36 @@
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import cycle, islice
-from typing import Protocol
+from itertools import chain, islice
 
 from splitbrain.harness.explaining.cause import FEW_FAULTS
 from splitbrain.harness.failures.plans import (
     FailingRun,
+    Replays,
     keys_of,
     noise_in,
+    with_drawn_load,
     with_keys,
+    with_other_loads,
     without_conditions,
     without_failover_waits,
 )
+from splitbrain.harness.failures.smaller_load import script_load, shrink_load
 from splitbrain.harness.history.faults import family_of
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.loads import forms_of
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.plans.variations import grouped_by_hit, with_faults
 
-# Searches for a run that fails with fewer faults, a shorter load, and fewer clients and keys.
+# Searches for a run that fails with fewer faults and a shorter load.
 #
 # The search begins with exact replays. A run that keeps its first faults and drops the later ones is unchanged until
 # then, so a bisection finds the last fault that the failure needs. If that fault does not suffice, it is kept, and the
 # next bisection finds the one before it. Dropping an earlier fault shifts the timing of all that follows, and a failure
 # may vanish by chance. The faults that were found therefore get several chances to fail alone.
+#
+# The load becomes a script first, which makes the replays cheap. A script may need a fault only because its steps were
+# timed for it, so half of the chances have a drawn load.
 
 _CHANCES = 2
 """The replays after which a set of faults counts as too small. More would multiply the cost of a long search."""
@@ -36,28 +42,6 @@ _CHANCES_OF_ONE = 4
 
 _LAST_CHANCES = 10
 """The replays before a fault is kept for good. They miss a failure of one run in four once in eighteen searches."""
-
-_FIRST_LOAD_SEED = 100
-"""Users choose smaller load seeds, and variations larger ones."""
-
-_FIRST_FAULT_S = 0.5
-"""The earliest time to which faults are moved. By then, clients have written something to lose."""
-
-_WORTH_MOVING_S = 2.0
-
-_FEW_CLIENTS, _FEW_KEYS = 2, 1
-"""Two clients can still race."""
-
-
-class Replays(Protocol):
-    """Runs plans, and remembers the smallest that has failed."""
-
-    @property
-    def smallest(self) -> FailingRun: ...
-
-    def find_smaller(self, plans: Iterable[Plan]) -> bool:
-        """Runs plans until one fails and becomes `smallest`, and returns whether one did. No plan is run twice."""
-        ...
 
 
 class FaultSearch:
@@ -71,6 +55,8 @@ class FaultSearch:
         run = self._replays.smallest
         if run.faults:
             self._replays.find_smaller([run.with_first_faults(0)])
+        if self._may_shorten:
+            script_load(self._replays)
         self._drop_later_faults()
         self._drop_earlier_faults()
         self._drop_single_faults()
@@ -79,7 +65,6 @@ class FaultSearch:
             self._replays.find_smaller([without_failover_waits(plan, 0)])
         if self._may_shorten:
             self._end_load_early()
-            self._begin_faults_early()
         self._drop_noise()
 
     def drop_family(self, family: str) -> bool:
@@ -142,7 +127,10 @@ class FaultSearch:
                 self._replays.find_smaller(self._chances([other for other in left if other != id], chances))
 
     def _chances(self, ids: Sequence[str], number: int) -> list[Plan]:
-        """Returns plans with some of the faults. The load ends early or as before, and then has other seeds."""
+        """Returns plans with some of the faults. The load ends early or as before, and then has other seeds.
+
+        A script loses its failure by chance far less often, so half as many plans suffice.
+        """
         run = self._replays.smallest
         whole = run.with_only(ids)
         forms = [whole]
@@ -150,17 +138,18 @@ class FaultSearch:
             short = run.ending_at(whole, run.end_of_faults_s(ids))
             whole = run.ending_at(whole, run.end_of_violation_s)
             forms = [short, whole] if short.time < whole.time else [whole]
-        return list(islice(_with_other_loads([run.awaiting(form, ids) for form in forms]), number))
+        recorded = self._replays.recorded.plan
+        drawn = with_other_loads([run.awaiting(with_drawn_load(form, recorded), ids) for form in forms], number)
+        if whole.operations is None:
+            return list(drawn)
+        in_turns = chain.from_iterable(zip(with_other_loads([whole], number), drawn, strict=True))
+        return list(islice(in_turns, max(number // 2, _CHANCES)))
 
     def _drop_triggers(self) -> None:
-        """Tries each fault that waited for a crash point at a fixed time instead, so that no needless moment is named.
-
-        With the same load, that time would still meet the crash point.
-        """
+        """Tries each fault that waited for a crash point at a fixed time instead, so that no needless one is named."""
         run = self._replays.smallest
         for id in run.triggered_ids if len(run.faults) <= FEW_FAULTS else ():
-            plan = self._replays.smallest.without_trigger(id)
-            self._replays.find_smaller([plan.model_copy(update={"load_seed": _FIRST_LOAD_SEED + _CHANCES_OF_ONE})])
+            self._replays.find_smaller([self._replays.smallest.without_trigger(id)])
 
     def _drop_noise(self) -> None:
         """Tries the run without any noise, and then without each kind."""
@@ -168,7 +157,7 @@ class FaultSearch:
         for dropped in [kinds, *([kind] for kind in kinds)]:
             plan = self._replays.smallest.plan
             if (quieter := without_conditions(plan, dropped)) != plan:
-                self._replays.find_smaller(islice(_with_other_loads([quieter]), _CHANCES))
+                self._replays.find_smaller(with_other_loads([quieter], _CHANCES))
 
     def _end_load_early(self) -> None:
         run = self._replays.smallest
@@ -177,50 +166,21 @@ class FaultSearch:
         plans = [run.ending_at(run.plan, end_s) for end_s in sorted(ends_s)]
         self._replays.find_smaller(plan for plan in plans if plan.time < run.plan.time + run.plan.extend)
 
-    def _begin_faults_early(self) -> None:
-        """Removes most of the load before the first fault. Faults that follow their own schedule cannot be moved."""
-        run = self._replays.smallest
-        plan = run.ending_at(run.with_only(run.ids), run.load_s)
-        if plan.nemeses or not plan.script:
-            return
-        by_s = plan.script[0].at - _FIRST_FAULT_S
-        if by_s >= _WORTH_MOVING_S:
-            script = [entry.model_copy(update={"at": round(entry.at - by_s, 3)}) for entry in plan.script]
-            moved = plan.model_copy(update={"script": script, "time": round(plan.time - by_s, 3)})
-            self._replays.find_smaller(islice(_with_other_loads([moved]), _CHANCES))
-
-
-def drop_clients_and_keys(replays: Replays) -> None:
-    """Tries few clients on one key, and then either of the two."""
-    plan = replays.smallest.plan
-    if not resolve(plan).load.has_clients:
-        return
-    few_clients = plan.model_copy(update={"concurrency": min(plan.concurrency, _FEW_CLIENTS)})
-    candidates = [few_clients]
-    if (keys_of(plan) or 0) > _FEW_KEYS:
-        candidates = [with_keys(few_clients, _FEW_KEYS), with_keys(plan, _FEW_KEYS), few_clients]
-    smaller = [candidate for candidate in candidates if candidate != plan]
-    replays.find_smaller(islice(_with_other_loads(smaller), len(smaller) + 1))
-
-
-def _with_other_loads(plans: Sequence[Plan]) -> Iterator[Plan]:
-    """Yields the plans, and then each in turn with a new load seed. With one seed, their runs would begin alike."""
-    yield from plans
-    for seed, plan in enumerate(cycle(plans), start=_FIRST_LOAD_SEED):
-        yield plan.model_copy(update={"load_seed": seed})
-
 
 # The further passes of `shrink`, which cost too many replays for every failure.
 #
 # A smaller plan has another history, so a failure that depends on timing may vanish although its cause is still there.
-# Each plan therefore gets several load seeds. No pass removes single operations, because a client's next operation
-# depends on earlier responses, and the checkers already report the few that conflict.
+# Each plan therefore gets several load seeds. Steps name their nodes, clients and keys, so a plan with fewer of those
+# has a drawn load, which then becomes a script again.
 
 _LOADS = (1, 4, 16)
 """The load seeds for each plan, in each round. The cheap rounds come first, because they make later runs shorter."""
 
 _LOADS_OF_RACE = 64
 """The load seeds for a single plan that can fail only by luck. They find a failure of one run in twenty."""
+
+_TRIES_FOR_STEPS = 64
+"""The replays of a search for needless steps. They suffice to try each of the last twenty alone."""
 
 _LOAD_S_MIN = 1.0
 
@@ -233,22 +193,25 @@ type Pass = Callable[[FailingRun], Iterable[Plan]]
 """Proposes plans that are smaller than that of a run, the smallest first."""
 
 
-def search_thoroughly(replays: Replays, clients: int | None) -> None:
+def search_thoroughly(replays: Replays, clients: int | None, *, may_shorten: bool) -> None:
     """Repeats each pass for as long as it succeeds. With `clients`, first looks for a race among that many."""
     plan = replays.smallest.plan
     if clients and clients < plan.concurrency:
-        replays.find_smaller(with_loads([plan.model_copy(update={"concurrency": clients})], _LOADS_OF_RACE))
+        race = plan.model_copy(update={"concurrency": clients, "operations": None})
+        replays.find_smaller(with_loads([race], _LOADS_OF_RACE))
     for loads in _LOADS:
         for propose in _PASSES:
             while replays.find_smaller(with_loads(propose(replays.smallest), loads)):
                 pass
         replays.find_smaller(with_loads(_first_faults(replays.smallest), _LOADS_OF_RACE))
+        if may_shorten:
+            shrink_load(replays, _TRIES_FOR_STEPS)
 
 
 def with_loads(plans: Iterable[Plan], loads: int) -> Iterator[Plan]:
     """Yields each plan with a number of load seeds, its own first."""
     for plan in plans:
-        yield from islice(_with_other_loads([plan]), loads)
+        yield from with_other_loads([plan], loads)
 
 
 def _shorter_load(run: FailingRun) -> Iterator[Plan]:
@@ -273,16 +236,17 @@ def _fewer_statements(run: FailingRun) -> Iterator[Plan]:
 
 def _fewer_nodes(run: FailingRun) -> Iterator[Plan]:
     sizes = () if run.plan.regions else _NODES  # a layout names every node
-    return (run.plan.model_copy(update={"nodes": nodes}) for nodes in sizes if nodes < run.plan.nodes)
+    return (run.plan.model_copy(update={"nodes": n, "operations": None}) for n in sizes if n < run.plan.nodes)
 
 
 def _fewer_clients(run: FailingRun) -> Iterator[Plan]:
     fewer = (clients for clients in _CLIENTS if clients < run.plan.concurrency)
-    return (run.plan.model_copy(update={"concurrency": clients}) for clients in fewer)
+    return (run.plan.model_copy(update={"concurrency": clients, "operations": None}) for clients in fewer)
 
 
 def _fewer_keys(run: FailingRun) -> Iterator[Plan]:
-    return (with_keys(run.plan, keys) for keys in _KEYS if keys < (keys_of(run.plan) or 0))
+    most = (keys_of(run.plan) or 0) if run.plan.operations is None else 0
+    return (with_keys(run.plan, keys) for keys in _KEYS if keys < most)
 
 
 _PASSES: Sequence[Pass] = (_shorter_load, _fewer_faults, _fewer_statements, _fewer_nodes, _fewer_clients, _fewer_keys)

@@ -2,15 +2,16 @@
 """The plans that derive from a failing run: smaller ones, more reliable ones, and those that test a cause."""
 
 import math
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import cycle
-from typing import NamedTuple, TypedDict
+from itertools import chain, cycle, islice
+from typing import NamedTuple, Protocol, TypedDict
 
 from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.batch.attempts import Attempt
 from splitbrain.harness.batch.evidence import RunTimes
+from splitbrain.harness.batch.sent_load import SentLoad
 from splitbrain.harness.contracts import abilities
 from splitbrain.harness.contracts.abilities import Place
 from splitbrain.harness.contracts.aimed_faults import ANY_POINT, TRIGGER
@@ -19,6 +20,7 @@ from splitbrain.harness.explaining.cause import NOISE_IN_WORDS
 from splitbrain.harness.history.faults import Effect, FaultDocument, Status, family_of, installed_description
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.nemeses import PACKAGES
+from splitbrain.harness.plans.operations import Step
 from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.plans.script import Entry, by_id, number_of, with_ids, within_load
 from splitbrain.harness.plans.variations import is_hit, variation, with_timed_faults
@@ -27,6 +29,12 @@ from splitbrain.harness.plans.variations import is_hit, variation, with_timed_fa
 
 BUILD = {"target", "packages"}
 """The fields of a plan that select the build. A record omits them."""
+
+_FIRST_LOAD_SEED, _SEED_WITHOUT_TRIGGER = 100, 104
+"""Users choose smaller load seeds, and variations larger ones."""
+
+_PAST_AN_OPERATION_S = 0.1
+"""An operation that a fault has hit would have ended this much later, even on a slow disk."""
 
 _MARGIN_S = 1.0
 """A load goes on for this long after the last event that it needs, which moves once a fault is left out."""
@@ -102,14 +110,19 @@ class FailingRun:
         """A key that sorts the run that is easier to understand first."""
         plan, keys = self.plan, self.plan.workload.options.get("keys")
         noise = [plan.cluster.options[option] for option in noise_in(plan)]
+        steps = plan.operations or ()
         return (
             len(self.faults),
-            len(self.triggered_ids) + plan.failover_waits,
-            len(noise),
-            plan.time + plan.extend,
             plan.nodes,
             plan.concurrency,
+            plan.operations is None or any(step.is_endless for step in steps),
+            len(self.triggered_ids) + plan.failover_waits,
+            len(noise),
+            math.inf if plan.operations is None else len(steps),
+            sum(step.times or 1 for step in steps),
             keys if isinstance(keys, int) else math.inf,
+            plan.time + plan.extend,
+            plan.value_size,
             math.inf if plan.statements is None else len(plan.statements),
             *(math.inf if limit is True else limit for limit in noise),
         )
@@ -132,12 +145,18 @@ class FailingRun:
         )
 
     def without_trigger(self, id: str) -> Plan:
-        """Returns a plan in which a fault hits the same node at the same time, without waiting for an event."""
+        """Returns a plan in which a fault hits the same node at about the same time, without waiting for an event.
+
+        A drawn load gets another seed, and the steps of a script a head start. Otherwise, it would meet that event.
+        """
         plan = self.with_only(self.ids)
+        delay_s = 0 if plan.operations is None else _PAST_AN_OPERATION_S
+        plan = plan if delay_s else plan.model_copy(update={"load_seed": _SEED_WITHOUT_TRIGGER})
         script = by_id(plan.script)
         if fault := next((fault for fault in self.faults if fault["id"] == id and id in script), None):
             options = {name: value for name, value in script[id].options.items() if name != TRIGGER}
-            fields = {"at": round(fault["start_ns"] / 1e9, 3), "options": options | {"targets": list(fault["nodes"])}}
+            at_s = round(fault["start_ns"] / 1e9 + delay_s, 3)
+            fields = {"at": at_s, "options": options | {"targets": list(fault["nodes"])}}
             script[id] = script[id].model_copy(update=fields)
         return plan.model_copy(update={"script": with_ids(script)})
 
@@ -175,6 +194,38 @@ class FailingRun:
         if not any(is_hit(fault) for fault in self.faults if fault["id"] in ids):
             return plan
         return plan.model_copy(update={"extend": round(self.load_s, 3), "await_recovery": 0.0})
+
+
+class Replays(Protocol):
+    """Runs plans, and remembers the smallest that has failed."""
+
+    @property
+    def recorded(self) -> FailingRun: ...
+
+    @property
+    def smallest(self) -> FailingRun: ...
+
+    def find_smaller(self, plans: Iterable[Plan]) -> bool:
+        """Runs plans until one fails and becomes `smallest`, and returns whether one did. No plan is run twice."""
+        ...
+
+    def sent_load(self) -> SentLoad | None:
+        """Returns the operations of the smallest run, if steps can repeat them."""
+        ...
+
+
+def with_other_loads(plans: Sequence[Plan], number: int) -> Iterator[Plan]:
+    """Yields `number` plans: these, and then each in turn with a new load seed. With one, their runs begin alike."""
+    seeded = (plan.model_copy(update={"load_seed": seed}) for seed, plan in enumerate(cycle(plans), _FIRST_LOAD_SEED))
+    return islice(chain(plans, seeded), number)
+
+
+def with_drawn_load(plan: Plan, recorded: Plan) -> Plan:
+    """Returns a plan whose workload draws the operations again, with the clients and keys of the `recorded` one."""
+    if plan.operations is None:
+        return plan
+    fields = {name: getattr(recorded, name) for name in ("workload", "concurrency", "value_size")}
+    return plan.model_copy(update=fields | {"operations": None})
 
 
 def keys_of(plan: Plan) -> int | None:
@@ -216,6 +267,15 @@ def _earlier(span: FaultDocument, by_ns: int) -> FaultDocument:
 _REPEATS = 4
 """Four chances of 30 % each make a plan that fails in three runs of four."""
 
+_IN_EACH_FAULT, _BACKGROUND_S_MIN, _BACKGROUND_S_MAX = 4, 0.02, 0.2
+"""The operations that a thin load sends during each fault, so that one succeeds, and the limits of its pauses."""
+
+_FOR_COVERAGE = 150
+"""The operations for which its extension has room. They nearly always include a write on each of twenty keys."""
+
+_VARIED_KEYS = 20
+"""The most keys through which variations move a plan's operations. The test of a fix needs one run for each."""
+
 _EXTENSION_S = 3.0
 """A short load may need this much more for the coverage of a pass, once the system is fixed."""
 
@@ -240,6 +300,9 @@ def reliable_candidates(smallest: FailingRun, recorded: FailingRun, *, may_short
         yield alone
     else:
         alone = with_extension(smallest.ending_at(alone, smallest.load_s))
+        if alone.operations is not None:
+            yield _with_background(alone, recorded.plan)
+            alone = with_drawn_load(alone, recorded.plan)
         yield alone
         repeated = alone if alone.nemeses else _repeated(alone)
         busier = with_busier_load(repeated if smallest.faults else alone)
@@ -249,6 +312,19 @@ def reliable_candidates(smallest: FailingRun, recorded: FailingRun, *, may_short
         yield with_families(recorded.plan, smallest.families)
     else:
         yield recorded.with_only([fault["id"] for fault in alike])
+
+
+def _with_background(plan: Plan, recorded: Plan) -> Plan:
+    """Adds a thin load beside a plan's operations, with its own clients and keys. A pass needs that coverage."""
+    nodes = len(resolve(plan).system.serving)
+    shortest_s = min((entry.lasts for entry in plan.script), default=math.inf)
+    every_s = min(max(shortest_s / _IN_EACH_FAULT, _BACKGROUND_S_MIN), _BACKGROUND_S_MAX)
+    steps = [Step(at=0, every=round(every_s, 3)), *(step for step in plan.operations or () if not step.is_endless)]
+    extend_s = max(plan.extend, round(_FOR_COVERAGE * every_s, 3))
+    concurrency = (math.ceil(plan.concurrency / nodes) + 1) * nodes
+    plan = plan.model_copy(update={"operations": steps, "concurrency": concurrency, "extend": extend_s})
+    keys = keys_of(plan)
+    return with_keys(plan, max(keys, min(keys_of(recorded) or 0, _VARIED_KEYS))) if keys else plan
 
 
 def with_extension(plan: Plan) -> Plan:
@@ -262,7 +338,15 @@ def with_busier_load(plan: Plan) -> Plan | None:
     if not isinstance(rate, int | float) or not rate:
         return None
     workload = plan.workload.model_copy(update={"options": {**plan.workload.options, "rate": rate * _REPEATS}})
-    return plan.model_copy(update={"workload": workload})
+    return _at_full_rate(plan.model_copy(update={"workload": workload}))
+
+
+def _at_full_rate(plan: Plan) -> Plan:
+    """Gives the background of a plan's operations the rate of its workload."""
+    if not (plan.operations and (rate := resolve(plan).workload.rate)):
+        return plan
+    steps = [step.model_copy(update={"every": 1 / rate}) if step.is_endless else step for step in plan.operations]
+    return plan.model_copy(update={"operations": steps})
 
 
 def _repeated(plan: Plan) -> Plan:
@@ -487,10 +571,10 @@ def harder_plans(reduced: Plan, recorded: Plan, expect: Expectation, claimed: Co
     A claim about time gets only the longer load, because more faults or requests may rightly slow a system down.
     """
     if not expect.measures_time:
-        yield from _with_second_faults(reduced, claimed)
+        yield from _with_second_faults(_at_full_rate(reduced), claimed)
     yield _with_longer_load(reduced, recorded)
     if not expect.measures_time:
-        yield from _with_more_clients(reduced)
+        yield from _with_more_clients(with_drawn_load(reduced, recorded))
 
 
 def with_frequent_crashes(reduced: Plan, expect: Expectation, claimed: Collection[str]) -> list[Plan]:
@@ -514,7 +598,8 @@ def _crashing(reduced: Plan, crashes: Sequence[Entry], period_s: float) -> Plan:
         entry.model_copy(update={"at": round(number * period_s, 3), "lasts": _CRASH_S, "id": None})
         for number, entry in zip(range(1, _CRASHES + 1), cycle(crashes))
     ]
-    plan = reduced.model_copy(update={"script": script, "faults": [], "time": script[-1].at + _MARGIN_S})
+    fields = {"script": script, "faults": [], "operations": None, "time": script[-1].at + _MARGIN_S}
+    plan = reduced.model_copy(update=fields)
     return with_keys(plan, max(keys, _CRASHED_KEYS)) if (keys := keys_of(plan)) else plan
 
 

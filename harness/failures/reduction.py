@@ -4,18 +4,19 @@
 A reduction has four stages. Every command continues from the record, so no stage and no replay is made twice.
 
 1. Find the fewest faults with which the run still fails.
-2. Find a plan with those faults that fails reliably, and measure how often. A fix is tested with that plan.
-3. Run that plan without each type of fault, and under usual conditions. Only this comparison confirms a cause.
-4. Find the fewest clients, keys, stalls and splits, so that the story of the smallest run is short.
+2. Find the fewest operations, keys and clients, so that the story of the smallest run is short.
+3. Find a plan with those faults that fails reliably, and measure how often. A fix is tested with that plan.
+4. Run that plan without each type of fault, and under usual conditions. Only this comparison confirms a cause.
 
-`minimizing` has the passes of stages 1 and 4, and the further ones of `shrink`. They only propose plans: one rule,
-`Reduction.shows_same_defect`, decides which may replace the smallest. `plans` has the plans of stages 2 and 3.
+`minimizing` and `smaller_load` have the passes of stages 1 and 2, and the further ones of `shrink`. They only propose
+plans: one rule, `Reduction.shows_same_defect`, decides which may replace the smallest. `plans` has those of the others.
 """
 
 import hashlib
 import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from functools import partial
 from itertools import count, islice
 
 from pydantic import ValidationError
@@ -26,6 +27,7 @@ from splitbrain.harness.batch.attempts import Attempt, Attempts, try_plan
 from splitbrain.harness.batch.evidence import RunTimes
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.batch.longer_runs import LONG_WAIT_CPU_S, LONG_WAIT_S, with_wait
+from splitbrain.harness.batch.sent_load import SentLoad, sent_load
 from splitbrain.harness.contracts import nemesis
 from splitbrain.harness.contracts.abilities import SPLITS, STALLS
 from splitbrain.harness.contracts.checker import Expectation
@@ -39,7 +41,7 @@ from splitbrain.harness.explaining.cause import (
     place_in_words,
 )
 from splitbrain.harness.failures import record
-from splitbrain.harness.failures.minimizing import FaultSearch, drop_clients_and_keys, search_thoroughly
+from splitbrain.harness.failures.minimizing import FaultSearch, search_thoroughly
 from splitbrain.harness.failures.plans import (
     FailingRun,
     needed_place,
@@ -50,6 +52,7 @@ from splitbrain.harness.failures.plans import (
     with_only_conditions,
 )
 from splitbrain.harness.failures.record import FailureRate, FailureRecord, Stage
+from splitbrain.harness.failures.smaller_load import shrink_load
 from splitbrain.harness.history.events import WORKS_AGAIN
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.history import History
@@ -75,7 +78,7 @@ _VARIATIONS_MAX = 40
 _UNCOUNTED_MAX = 2
 """After this many replays that cannot be counted, the others would hardly be different."""
 
-_SHARES: dict[Stage, float] = {"faults": 0.5, "rate": 0.8, "cause": 1.0, "load": 1.0}
+_SHARES: dict[Stage, float] = {"faults": 0.5, "load": 0.7, "rate": 0.85, "cause": 1.0}
 """The share of the budget after which each stage gives way to the next. Without a rate, no fix could be tested."""
 
 STAGES = tuple(_SHARES)
@@ -84,7 +87,7 @@ _ACTIVITIES: dict[Stage, str] = {
     "faults": "finding the faults that it needs",
     "rate": "measuring how often it fails",
     "cause": "running it without those faults",
-    "load": "trying fewer clients and keys",
+    "load": "finding the operations that it needs",
 }
 
 _NO_RUNS: FailingShare = {"failed": 0, "runs": 0}
@@ -130,6 +133,8 @@ class Reduction:
         self.repeats = 1
         self.was_cut_short = False
         self._has_own_faults = has_own_faults
+        self._load: SentLoad | None = None
+        self._symptoms = frozenset([failure.anomaly])
         self._stage: Stage = "faults"
         self._has_room: Callable[[], bool] = lambda: False
 
@@ -228,8 +233,7 @@ class Reduction:
         self._pool, self._watch = pool, watch
         stages = list(stages)
         if "cause" in self.finished and self._lacks_controls:
-            # The last stage looks for the place of a stall or a split, once the comparison has shown the need.
-            self.finished = [finished for finished in self.finished if finished not in ("cause", "load")]
+            self._reopen("cause")
         for stage in stages:
             self._conduct(stage, has_room, _SHARES[stage] if len(stages) > 1 else 1.0)
         for stage in stages:
@@ -238,10 +242,11 @@ class Reduction:
     def shrink(
         self, pool: Attempts, has_room: HasRoom, tries: int, clients: int | None, watch: Callable[[Attempt], object]
     ) -> None:
-        """Finishes the first stage, and goes on with `search_thoroughly`, in at most `tries` replays together."""
+        """Finishes the first two stages, and goes on with `search_thoroughly`, in at most `tries` replays together."""
         self.replays_max = self.replays + tries
-        self.run(pool, has_room, ["faults"], watch)
-        self._take_steps("load", lambda: search_thoroughly(self, clients), lambda: has_room(1.0))
+        self.run(pool, has_room, ["faults", "load"], watch)
+        search = partial(search_thoroughly, self, clients, may_shorten=self._may_shorten)
+        self._take_steps("load", search, lambda: has_room(1.0))
         self.replays_max = math.inf
         self.save()
 
@@ -250,9 +255,9 @@ class Reduction:
             return
         steps = {
             "faults": self._search().run,
+            "load": self._shrink_load,
             "rate": self._measure_rate,
-            "cause": self._compare,
-            "load": self._simplify_load,
+            "cause": self._find_cause,
         }
         is_current = self._take_steps(stage, steps[stage], lambda: has_room(share))
         is_outdated = (stage == "rate" and not is_current) or (stage == "cause" and "rate" not in self.finished)
@@ -263,19 +268,35 @@ class Reduction:
     def _take_steps(self, stage: Stage, steps: Callable[[], None], has_room: Callable[[], bool]) -> bool:
         """Returns False if the steps have shown that the reliable plan has needless faults."""
         self._stage, self._has_room, self.was_cut_short = stage, has_room, False
-        unfinished, families = self._pool.unfinished, self.smallest.families
+        unfinished, before = self._pool.unfinished, self.smallest
         steps()
         self.was_cut_short |= self._pool.unfinished > unfinished
-        if self.smallest.families == families or not self.rate:
+        if stage != "load" and self.smallest.ids != before.ids:
+            self._reopen("load")
+        if stage != "cause" and self.smallest is not before:  # what is known about the smallest run is void
+            self._reopen("cause")
+        if self.smallest.families == before.families or not self.rate:
             return True
-        self.finished = [finished for finished in self.finished if finished not in ("rate", "cause")]
+        self._reopen("rate", "cause")
         return False
+
+    def _reopen(self, *stages: Stage) -> None:
+        self.finished = [finished for finished in self.finished if finished not in stages]
 
     def _search(self) -> FaultSearch:
         return FaultSearch(self, may_shorten=self._may_shorten)
 
-    def _simplify_load(self) -> None:
-        drop_clients_and_keys(self)
+    def _shrink_load(self) -> None:
+        if self._may_shorten:
+            shrink_load(self)
+
+    def sent_load(self) -> SentLoad | None:
+        """See `plans.Replays`."""
+        return self._load
+
+    def _find_cause(self) -> None:
+        """Once the comparison has shown a need, looks for the one stall or split, and tries a kill for a power loss."""
+        self._compare()
         option = next((name for name in needed_conditions(self.cause) or () if name in (STALLS, SPLITS)), None)
         if option and (place := needed_place(self.smallest.plan, option, self._replay)):
             self.places = {option: place_in_words(option, place)}
@@ -290,7 +311,7 @@ class Reduction:
         return attempts[0] if attempts else None
 
     def find_smaller(self, plans: Iterable[Plan]) -> bool:
-        """See `minimizing.Replays`."""
+        """See `plans.Replays`."""
         before = self.smallest
         untried = (plan for plan in plans if self._is_fair(plan) and plan_digest(plan) not in self.tried)
         for attempt in self._results(plan for plan in untried for _ in range(self.repeats)):
@@ -418,18 +439,23 @@ class Reduction:
         run = FailingRun.of(attempt.plan, attempt.faults, attempt.times)
         is_smaller = set(run.ids) <= set(self.recorded.ids) and run.size < self.smallest.size
         if is_smaller and self.shows_same_defect(attempt):
-            self.smallest = run
+            self.smallest, self._load = run, attempt.load
+            if self.failure.anomaly in attempt.anomalies:
+                self._symptoms = frozenset([self.failure.anomaly])
+            else:
+                self._symptoms |= attempt.anomalies
             self.places, self.kill_suffices, self.delay = {}, False, None
         self.save()
 
     def shows_same_defect(self, attempt: Attempt) -> bool:
         """Returns whether a run may stand for the recorded one.
 
-        Fewer nodes, clients or keys must not change the type of the anomaly. With one key, for example, a reply that
-        goes to the wrong request looks like any stale read.
+        A smaller load must not change the type of the anomaly, although fewer faults may. With one key, for example, a
+        reply that goes to the wrong request looks like any stale read.
         """
-        has_other_symptom = bool(attempt.anomalies) and self.failure.anomaly not in attempt.anomalies
-        hides_symptom = has_other_symptom and _scale(attempt.plan) != _scale(self.smallest.plan)
+        has_other_symptom = bool(attempt.anomalies) and self._symptoms.isdisjoint(attempt.anomalies)
+        has_other_load = _scale(attempt.plan) != _scale(self.smallest.plan)
+        hides_symptom = has_other_symptom and has_other_load and len(attempt.injected) >= len(self.smallest.faults)
         return attempt.shows_failure and self._is_fair(attempt.plan) and not hides_symptom
 
     def _is_fair(self, plan: Plan) -> bool:
@@ -439,7 +465,7 @@ class Reduction:
 
 
 def _scale(plan: Plan) -> tuple[object, ...]:
-    return plan.nodes, plan.concurrency, plan.workload.options.get("keys")
+    return plan.nodes, plan.concurrency, plan.workload.options.get("keys"), plan.operations and len(plan.operations)
 
 
 def plan_digest(plan: Plan) -> str:
@@ -471,13 +497,14 @@ class StoredReduction(Reduction):
         all_faults = [span.to_json() for span in fault_spans(history)]
         planned = nemesis.planned_faults(all_faults)
         of_claim = (anomaly for claim, anomaly in stored_violations(folder) if claim == failure.claim)
-        times = RunTimes.of(history, filter(failure.matches, of_claim))
+        self._violations = list(filter(failure.matches, of_claim))
+        times = RunTimes.of(history, self._violations)
         plan = plan_to_repeat(folder).model_copy(update={"stop_on_violation": False})
         recorded = FailingRun.of(plan, planned, times)
         super().__init__(failure, recorded, has_own_faults=len(planned) < len(all_faults))
         self.smallest = replace(recorded, plan=with_single_hits(plan, planned))
         self._restore(record.read(folder, failure))
-        self._stored_smallest = self.smallest
+        self._restored = self._stored_smallest = self.smallest
 
     def _restore(self, stored: FailureRecord) -> None:
         self.finished, self.tried = stored.finished, stored.tried
@@ -494,6 +521,17 @@ class StoredReduction(Reduction):
                 self.smallest = FailingRun.from_json(stored.smallest, self.recorded.plan)
             except ValidationError as problem:
                 raise record.invalid_plan(self.folder.path / record.FILE, problem) from None
+
+    def sent_load(self) -> SentLoad | None:
+        """The record has no operations, so a command that continues a reduction first replays the smallest plan."""
+        if self._load or not (experiment := resolve(self.smallest.plan)).load.has_clients:
+            return self._load
+        if not self.is_reduced:
+            history = History.read(self.folder.history)
+            self._load = sent_load(experiment, history, self._violations, self.failure.anomaly)
+        elif self.smallest is self._restored and (attempt := self._replay(self.smallest.plan)):
+            self._load = attempt.load
+        return self._load
 
     def is_same_build(self) -> bool:
         self.changed = self.changed or builds.changed_since(self.folder)

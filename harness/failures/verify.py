@@ -30,6 +30,7 @@ from splitbrain.harness.failures.plans import (
     SECOND_FAULTS,
     awaited_faults,
     harder_plans,
+    with_drawn_load,
     with_families,
     with_frequent_crashes,
     with_substitutes,
@@ -43,7 +44,7 @@ from splitbrain.harness.plans.inputs import REVISION
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.plans.stored import plan_to_repeat
 from splitbrain.harness.plans.targets import GIVEN_OPTIONS
-from splitbrain.harness.plans.variations import variation
+from splitbrain.harness.plans.variations import rotated_keys, variation
 from splitbrain.harness.running.admission import check_nodes
 from splitbrain.harness.verdicts.rule import RunResult
 
@@ -125,11 +126,15 @@ class FixTest:
 
     @property
     def needed(self) -> int | None:
-        """The variations that must pass. With substitutes, the undecided runs of the old build would have passed."""
+        """The variations that must pass. With substitutes, the undecided runs of the old build would have passed.
+
+        A plan's operations must also pass on each key, because half a fix may cover only some.
+        """
         if self.old is None:
             return self.enough
         runs = self.old.tried if self.progress.has_substitutes else self.old.runs
         by_rate = runs_needed(self.old.failed, runs, self.confidence, self.excess_undecided)
+        by_rate = by_rate and max(by_rate, rotated_keys(self.reduced))
         return min(filter(None, (by_rate, self.enough)), default=None)
 
     @property
@@ -241,9 +246,10 @@ class FixTest:
             return None
         reduced, recorded = self.reduced, passable(self.recorded, self.progress)
         if misfit(recorded):  # one of its needless faults names a node that is gone
-            recorded = reduced.model_copy(update={"time": max(reduced.time, recorded.time)})
+            recorded = with_drawn_load(reduced, recorded).model_copy(update={"time": max(reduced.time, recorded.time)})
         is_larger = recorded.time > reduced.time or set(recorded.families) > set(reduced.families)
-        return recorded if is_larger or recorded.nemeses != reduced.nemeses else None
+        is_different = (recorded.nemeses, recorded.operations) != (reduced.nemeses, reduced.operations)
+        return recorded if is_larger or is_different else None
 
     @cached_property
     def _harder(self) -> list[Plan]:
@@ -465,7 +471,7 @@ class Verification:
             return pool.budget.within(share * _OLD_BUILD_SHARE)
 
         try:
-            reduction.run(pool, has_room, ("faults", "rate"), results.append)
+            reduction.run(pool, has_room, ("faults", "load", "rate"), results.append)
         finally:
             smallest = self.failure.checked_by(reduction.smallest.with_only(reduction.smallest.ids))
             self.old = reduction.rate or FailureRate.of(self.failure, smallest)

@@ -12,6 +12,8 @@ from typing import Any
 
 from splitbrain.harness.basics import invocation
 from splitbrain.harness.basics.errors import HarnessError, HistoryError, UsageError
+from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.contracts.checker import Expectation, checker_attributes
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.target import LEARN, Notebook
 from splitbrain.harness.contracts.workload import (
@@ -48,6 +50,7 @@ from splitbrain.harness.loads.load import (
     mark_of,
 )
 from splitbrain.harness.loads.rehearsal import unless_rejected, until_rejected
+from splitbrain.harness.loads.scripted import scripted
 from splitbrain.harness.native import Recorder
 from splitbrain.harness.observers.live_checks import Standings
 from splitbrain.harness.plans import targets
@@ -57,6 +60,7 @@ from splitbrain.harness.recovery.continued_load import Deferred
 from splitbrain.harness.recovery.probes import Probes, after_opening
 from splitbrain.harness.recovery.settling import FinalRounds, time_for_replicas_s
 from splitbrain.harness.verdicts.failovers import retirements
+from splitbrain.harness.verdicts.stalls import is_about_time
 
 _FINAL_READERS_PER_NODE = 2
 """The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
@@ -103,17 +107,18 @@ class ClientLoad(Load):
         await self._checks.begin()
 
     def generator(self) -> Generator:
-        operations = self._probes.remembering(self._experiment.workload.generator())
-        stage, demand = self.stage, demand_on(self.stage.cluster)
-        load = load_of(
-            self._experiment, stage.injectors, self._recorder, stage.takeovers, operations, self.stand_ins, demand
-        )
-        load = until_rejected(after_opening(self._experiment, load), self._experiment)
-        load = self._probes.after_baseline(load, stage.recorder)
+        """A plan with `operations` sends no probes before them."""
+        experiment, stage, demand = self._experiment, self.stage, demand_on(self.stage.cluster)
+        is_scripted = experiment.plan.operations is not None
+        operations = self._probes.remembering(scripted(experiment) if is_scripted else experiment.workload.generator())
+        load = load_of(experiment, stage.injectors, self._recorder, stage.takeovers, operations, self.stand_ins, demand)
+        load = until_rejected(after_opening(experiment, load), experiment)
+        if not is_scripted:
+            load = self._probes.after_baseline(load, stage.recorder)
         return after_first_starts(stage.injectors, self._rehearsal.before(load) if self._rehearsal else load)
 
     def after_heal(self) -> list[Generator]:
-        return list(map(self._unless_rejected, self._probes.after_heal()))
+        return [self._unless_violated(phase, has_final_reads=False) for phase in self._probes.after_heal()]
 
     def final(self) -> list[Generator]:
         return [
@@ -123,7 +128,7 @@ class ClientLoad(Load):
             *self.replica_comparison(),
             self._survivor.phase(),
             *self._checks.final(HARNESS),
-            *map(self._unless_rejected, self._probes.final(HARNESS)),
+            *(self._unless_violated(phase, has_final_reads=True) for phase in self._probes.final(HARNESS)),
         ]
 
     def follow(self, op: Operation) -> None:
@@ -135,6 +140,25 @@ class ClientLoad(Load):
         if self._rehearsal:
             return self._rehearsal.unless_given_up(requests)
         return unless_rejected(self._experiment.target, self._recorder, requests)
+
+    def _unless_violated(self, recovery: Generator, *, has_final_reads: bool) -> Generator:
+        """A plan with `operations` that has failed tests no recovery, whose load would be many times its own."""
+        recovery = self._unless_rejected(recovery)
+        if self._experiment.plan.operations is None:
+            return recovery
+        return Deferred(lambda _: None if self._is_violated(has_final_reads=has_final_reads) else recovery)
+
+    def _is_violated(self, *, has_final_reads: bool) -> bool:
+        """Returns whether the history so far violates a claim, whatever follows."""
+
+        def is_decided(expect: Expectation) -> bool:
+            is_due = has_final_reads or not checker_attributes(expect.name).judges_final_reads
+            return is_due and not (expect.negated or is_about_time(expect.name))
+
+        claims = [claim for claim in self._experiment.claims if is_decided(claim.expect)]
+        verdicts = replace(self._experiment, claims=claims).judge(History(self._recorder.history()), is_running=True)
+        decided = {claim.id for claim in claims}
+        return any(verdict.verdict is Verdict.FAIL and verdict.id in decided for verdict in verdicts)
 
     def _new_clients(self) -> list[Generator]:
         """Returns the phase that replaces the last client of each node, if the workload needs that."""

@@ -253,6 +253,9 @@ def _requests(
 ) -> Generator:
     """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
     plan = experiment.plan
+    if plan.operations is not None:  # they already are what the generators below had made of a workload
+        steps = StandingIn(stand_ins, clients(workload)) if stand_ins else clients(workload)
+        return generators.any(steps, sleep(plan.time))
     if plan.workload.name in _OVERWRITING and (
         "lost_writes" in experiment.workload.invariants or checks_losses(experiment.claims)
     ):

@@ -34,6 +34,7 @@ from splitbrain.harness.plans.factories import checker_factory, cluster_class, m
 from splitbrain.harness.plans.loads import Offer, time_to_recover_s
 from splitbrain.harness.plans.migrations import Recording
 from splitbrain.harness.plans.nemeses import expand_packages, with_short_crashes
+from splitbrain.harness.plans.operations import check_steps
 from splitbrain.harness.plans.plan import Plan, PluginSpec, about, call_factory
 from splitbrain.harness.plans.script import by_id
 from splitbrain.harness.plans.targets import Scenario
@@ -233,6 +234,8 @@ def resolve(plan: Plan) -> Experiment:
         return resolve(opened)
     if (resting := loads.with_resting_keys(plan, workload, claims)) is not plan:
         return resolve(resting)
+    with about("operations"):
+        check_steps(plan, workload, system.serving)
     load = (BranchingStreams if plan.branch else Streams)(plan.seed if plan.load_seed is None else plan.load_seed)
 
     def cluster(run_id: str) -> Cluster:

@@ -41,6 +41,7 @@ from splitbrain.harness.images.downloads import Package
 from splitbrain.harness.plans import inputs, migrations, script, syntax, targets
 from splitbrain.harness.plans import script as plans_script
 from splitbrain.harness.plans.capacity import Capacity, Origin
+from splitbrain.harness.plans.operations import STEPS_MAX, Step
 from splitbrain.harness.plans.regions import Regions, node_count, remember_lines
 from splitbrain.harness.plans.syntax import name_and_options
 from splitbrain.harness.plans.targets import SCENARIO, defining_option, make_described
@@ -264,6 +265,7 @@ class Plan(Strict):
       With `before-setup`, the disks are from before the setup, which then runs as usual.
     - `warm_up`: the part of `time` before the schedules of `nemeses` begin. It does not delay a script.
     - `script`: faults at given times. A family in the script injects no other faults, and needs no entry in `nemeses`.
+    - `operations`: the clients' operations at given times, in place of those that the workload would draw.
     - `faults`: if not empty, the only faults to inject, such as `partition-2`. The other faults keep their time slots.
     - `fault_times`: the older form of a script. Reading moves its faults to `script`, so it is always empty.
     - `load_seed`: the seed of everything except the faults, so that the same faults can be combined with another load.
@@ -286,6 +288,7 @@ class Plan(Strict):
     concurrency: int = Field(10, ge=1, le=CONCURRENCY_MAX)
     nemeses: list[Annotated[NamedPart, NEMESIS]] = []
     script: list[Annotated[plans_script.Entry, NEMESIS]] = Field([], max_length=plans_script.ENTRIES_MAX)
+    operations: list[Step] | None = Field(None, max_length=STEPS_MAX)
     faults: list[FaultId] = []
     fault_times: dict[FaultId, FaultTime] = Field({}, exclude=True)
     time: Duration = 60.0
@@ -320,6 +323,7 @@ class Plan(Strict):
     def _without_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> Any:
         """Keeps the text of a plan without the newer fields, by whose hash a gate recognizes its stored plans."""
         is_unused = {"capacity": self.capacity is None, "rehearse": not self.rehearse, "warm_up": not self.warm_up}
+        is_unused["operations"] = self.operations is None
         return {name: value for name, value in serialize(self).items() if not is_unused.get(name)}
 
     _absent_bytecode: Mapping[str, list[str]] = {}

@@ -16,6 +16,7 @@ from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.basics.yaml_files import Document, Duration, Location
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.history.faults import family_of
+from splitbrain.harness.plans.operations import steps_within_load
 from splitbrain.harness.plans.regions import GROUPS, is_list_of_names
 from splitbrain.harness.secrets import references
 
@@ -232,7 +233,9 @@ def _grudge(grudge: Any, system: System) -> Any:
 
 
 def within_load(plan: Plan) -> Plan:
-    """Returns a plan that injects the same faults, without the entries that would start after its load."""
+    """Returns a plan that injects the same faults, without the entries and steps that would start after its load."""
+    if (steps := steps_within_load(plan)) != plan.operations:
+        plan = plan.model_copy(update={"operations": steps})
     script = by_id(plan.script)
     early = [id for id, entry in script.items() if entry.at < plan.time + plan.extend]
     if len(early) == len(script):
@@ -245,7 +248,7 @@ def within_load(plan: Plan) -> Plan:
     return plan.model_copy(update={"nemeses": nemeses, "script": only_entries(plan.script, early), "faults": faults})
 
 
-# Writes the fields of a plan as YAML, with one line for each entry of the script.
+# Writes the fields of a plan as YAML, with one line for each entry of the script and each step of the operations.
 
 
 class _Line(dict[str, Any]):
@@ -266,7 +269,7 @@ _Dumper.add_representer(_Line, _represent_line)
 def plan_text(fields: Mapping[str, Any]) -> str:
     """Returns the fields as YAML, without the pins of their secrets."""
     fields = references.pinned(fields, {})
-    lines = {"script": list(map(_Line, fields["script"]))} if "script" in fields else {}
+    lines = {name: list(map(_Line, fields[name])) for name in ("script", "operations") if fields.get(name)}
     return yaml.dump({**fields, **lines}, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=1 << 30)
 
 

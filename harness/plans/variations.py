@@ -32,6 +32,7 @@ from splitbrain.harness.history.faults import FaultDocument, Status, family_of, 
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.nemeses import draw_to_record, has_lone_crashes, with_short_crashes
 from splitbrain.harness.plans.nemesis_options import LASTS, SPARE
+from splitbrain.harness.plans.operations import named_keys, on_clock
 from splitbrain.harness.plans.plan import FaultTime, Plan, PluginSpec
 from splitbrain.harness.plans.script import ENTRIES_MAX, TURNS, Entry, by_id, number_of, with_ids, within_load
 
@@ -96,6 +97,10 @@ def variation(plan: Plan, number: int) -> Plan:
     random = Streams(number).stream("variation")
     stretch, delay_s = random.uniform(1, _STRETCH_MAX), random.uniform(0, _DELAY_S_MAX)
 
+    if plan.operations is not None:
+        plan = _with_rotated_keys(plan, number).model_copy(update={"load_seed": number, "branch": None})
+        return within_load(on_clock(plan, lambda time_s: time_s * stretch + delay_s))
+
     def moved(fault: Entry) -> dict[str, float]:
         return {"at": round(fault.at * stretch + delay_s, 3), "lasts": round(fault.lasts * stretch, 3)}
 
@@ -106,6 +111,20 @@ def variation(plan: Plan, number: int) -> Plan:
         "branch": None,
     }
     return within_load(plan.model_copy(update=varied))
+
+
+def rotated_keys(plan: Plan) -> int:
+    """Returns the number of consecutive variations that put the plan's operations on each key once, or else 0."""
+    keys = plan.workload.options.get("keys")
+    named = named_keys(plan.operations or ())
+    return keys if isinstance(keys, int) and named and all(key in range(keys) for key in named) else 0
+
+
+def _with_rotated_keys(plan: Plan, places: int) -> Plan:
+    if not (keys := rotated_keys(plan)):
+        return plan
+    steps = [step.with_keys(lambda key: (key + places) % keys) for step in plan.operations or ()]
+    return plan.model_copy(update={"operations": steps})
 
 
 def _on_plan_clock(spans: Sequence[FaultDocument], plan: Plan) -> list[FaultDocument]:
