@@ -23,7 +23,14 @@ from splitbrain.harness.batch.builds import change_in_words
 from splitbrain.harness.batch.evidence import CONFIDENCE, RARER
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.campaign.isolation import at_level, system_of
-from splitbrain.harness.campaign.results import LAST_FAILURE, Finding, findings, has_passed_since, may_repeat
+from splitbrain.harness.campaign.results import (
+    LAST_FAILURE,
+    Finding,
+    findings,
+    has_passed_since,
+    may_repeat,
+    verdict_of,
+)
 from splitbrain.harness.campaign.runner import Settings
 from splitbrain.harness.documents.campaign import CampaignDocument
 from splitbrain.harness.documents.commands import VerifyDocument
@@ -102,9 +109,9 @@ def _retested(
     second_faults = [family for family in SECOND_FAULTS if named is None or family in named]
     recovery_s = settings.recovery_s or default_patience_s(spaces[0].recovery_s)
     for run, plan in earlier_failure_plans(spaces, record, settings.runs_root):
-        folder = RunFolder(settings.runs_root / run.folder)
+        folder, is_owed = RunFolder(settings.runs_root / run.folder), not has_passed_since(run, record.runs)
         if recovery_s > plan.recovery and _is_only_late(run, folder):
-            earlier.plans.append(plan.model_copy(update={"recovery": recovery_s}))
+            earlier.plans += [plan.model_copy(update={"recovery": recovery_s})] if is_owed else []
             continue
         verifications = _verifications(run, folder, plan)
         for verification in verifications:
@@ -115,7 +122,8 @@ def _retested(
             if verification.failing:
                 earlier.plans.insert(0, _failing_plan(verification, verification.failing))
                 return earlier
-        if all(verification.verdict is Verdict.PASS for verification in verifications if verification.old):
+        is_gone = all(verification.verdict is Verdict.PASS for verification in verifications if verification.old)
+        if is_gone and is_owed:
             earlier.plans.append(verifications[0].passable(plan) if verifications else plan)
     return earlier
 
@@ -323,12 +331,12 @@ def _dpkg_query(*arguments: str) -> str | None:
 
 
 def earlier_failure_plans(spaces: Sequence[SearchSpace], record: Record, runs_root: Path) -> Iterator[tuple[Run, Plan]]:
-    """Yields the run of each unresolved failure, and the plan that had found it, for the target as it is now.
+    """Yields the run of each unsettled failure, and the plan that had found it, for the target as it is now.
 
     That run may only have varied a reduced plan. The plan of the search has more faults, which half a fix cannot pass.
     """
     for space in spaces:
-        for run in unresolved_failures(space, record):
+        for run in _unsettled_failures(space, record):
             for found_by in (*_runs_of_search(run, record), run):
                 with suppress(UsageError, OSError):  # the run was deleted, or its faults name nodes that are gone
                     yield run, _for_today(load(RunFolder(runs_root / found_by.folder).plan), found_by, space)
@@ -336,11 +344,26 @@ def earlier_failure_plans(spaces: Sequence[SearchSpace], record: Record, runs_ro
 
 
 def unresolved_failures(space: SearchSpace, record: Record) -> list[Run]:
-    """Returns the run that was shown last for each failure, if the options allow it and it has not passed since."""
+    """Returns the runs of the unsettled failures whose plans have yet to pass."""
+    return [run for run in _unsettled_failures(space, record) if not has_passed_since(run, record.runs)]
+
+
+def _unsettled_failures(space: SearchSpace, record: Record) -> list[Run]:
+    """Returns the run that was shown last for each failure, if the options allow it and it is not settled."""
     shown = (_shown_last(finding, record) for finding in findings(record.runs))
     latest = {run.folder: run for run in shown}
     allowed = (run for run in latest.values() if run.folder and _is_within(run, space, record))
-    return [run for run in allowed if not has_passed_since(run, record.runs)]
+    return [run for run in allowed if not _is_settled(run, record)]
+
+
+def _is_settled(failed: Run, record: Record) -> bool:
+    """Returns whether a failure's plan has passed, and an invocation has come to a verdict since.
+
+    If a budget has ended the search before that, it is the next command that says whether the failure is fixed.
+    """
+    later = range(failed.call + 1, len(record.calls))
+    decided = [call for call in later if verdict_of(record, call) in (Verdict.PASS, Verdict.FAIL)]
+    return bool(decided) and has_passed_since(failed, (run for run in record.runs if run.call <= decided[-1]))
 
 
 def _shown_last(finding: Finding, record: Record) -> Run:
