@@ -38,7 +38,7 @@ class Story {
   }
 }
 
-// A step has the time at which its entry began, arrived or ended. An acknowledgement is sent during its operation.
+// A step has the time at which its entry began, arrived or ended. An answer is sent during its operation.
 // Among such entries, its nodes, its words and the proof decide.
 function stepOf(entries, link, number, proof) {
   const { micros, node, peer } = link.dataset;
@@ -62,8 +62,7 @@ function stepOf(entries, link, number, proof) {
   };
   const hasTime = (other) => start[other] === time || end[other] === time || (places[other] >= 0 && entries.arrival(other) === time);
   const isInProgress = (other) => entries.row(other) >= 0 && time <= end[other];
-  let entry = likeliest(hasTime);
-  if (peer === CLIENT && entry === NONE) entry = likeliest(isInProgress);
+  const entry = likeliest((other) => hasTime(other) || (peer === CLIENT && isInProgress(other)));
   const fault = !node && entries.ops.faults.find(({ name }) => words.has(name));
   return { link, number, time, entry: fault ? entries.ofFault(fault) : entry, isTrouble: link.parentElement.matches(".troubled") };
 }
