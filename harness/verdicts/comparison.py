@@ -122,11 +122,10 @@ class RecordedLoad:
         """Yields what is worse in some requests than before the faults. Their number need not rule out chance."""
         if self._fault_ns is None:
             return
-        for kind, now in _by_kind(self.compared(requests)).items():
+        for kind, own in _by_kind(self.compared(requests)).items():
             before = self._kinds_before.get(kind, [])
-            if any(request.attempt.is_ok for request in now):  # a timeout may be short on purpose
-                now = [request for request in now if not request.attempt.has_given_up_early]
             for slow_ns in sorted({0, self._slow_ns.get(kind, 0)}):
+                now = own if slow_ns else _without_early_timeouts(own)
                 counts, usual = counts_of(now, slow_ns), counts_of(before, slow_ns)
                 has_stopped = not slow_ns and self._has_stopped(kind, now)
                 if has_stopped or self._seems_worse(counts, usual, is_slow=bool(slow_ns)):
@@ -217,15 +216,26 @@ def _has_rival(requests: Sequence[Request], place: int) -> bool:
     return any(o is not own and o.invoked_ns < own.completed_ns and own.invoked_ns < o.completed_ns for o in others)
 
 
+def _without_early_timeouts(requests: Sequence[Request]) -> Sequence[Request]:
+    """A timeout may be short on purpose, so it is a failure only if nothing is served. Otherwise, it may be slow."""
+    has_success = any(request.attempt.is_ok for request in requests)
+    return [request for request in requests if not (has_success and request.attempt.has_given_up_early)]
+
+
+def _is_timed(attempt: Attempt, slow_ns: int) -> bool:
+    """Returns whether a request shows that it was slow, or that it was not."""
+    return attempt.is_ok or (attempt.has_given_up_early and attempt.took_ns > slow_ns)
+
+
 def _is_bad(request: Request, slow_ns: int) -> bool:
-    return request.attempt.is_ok and request.attempt.took_ns > slow_ns if slow_ns else request.has_failed
+    return _is_timed(request.attempt, slow_ns) and request.attempt.took_ns > slow_ns if slow_ns else request.has_failed
 
 
 def counts_of(requests: Iterable[Request], slow_ns: int = 0) -> Counts:
-    """Counts the failures among the requests, or with `slow_ns`, the slow ones among the successes."""
+    """Counts the failures among the requests, or with `slow_ns`, the slow ones among the timed ones."""
     counts: dict[str, list[int]] = {}
     for request in requests:
-        if request.attempt.is_ok or not slow_ns:
+        if not slow_ns or _is_timed(request.attempt, slow_ns):
             of_node = counts.setdefault(request.attempt.node, [0, 0])
             of_node[0] += _is_bad(request, slow_ns)
             of_node[1] += 1

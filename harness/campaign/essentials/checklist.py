@@ -60,6 +60,7 @@ def checklist(space: SearchSpace, profile: Profile, runs: Sequence[Run]) -> list
         _contention(subject),
         *(_kills(subject, role, len(roles)) for role in roles),
         *(_stop_signals(subject, role, len(roles)) for role in roles),
+        *([Essential("fault", "a pause", "pause", _named(subject, role))] for role in roles),
         *_total_losses(subject, roles),
         *([essential] for essential in _crashes_during_writes(subject, roles, runs)),
         *([essential] for essential in _damaged_majorities(subject, runs)),

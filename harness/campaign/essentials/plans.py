@@ -45,7 +45,7 @@ from splitbrain.harness.search.sweeps import CRASH_POINTS
 from splitbrain.harness.verdicts.failovers import Ending
 
 STOPS = "stops"
-"""The name of the schedule that kills and stops each role in turn."""
+"""The name of the schedule that kills, stops and pauses each role in turn."""
 
 CONTENTION = "contention"
 """The name of the schedule with concurrent writes, which is also the variant of its load."""
@@ -56,8 +56,14 @@ RESTART_WITH_TRAITS = "other-loads"
 TOTAL_LOSS = "all unsynced data"
 """The variant of a power loss that discards all unsynced data."""
 
-_STOPPING = ("kill", "power", "restart")
-"""The faults of that schedule, in their order. A node may ignore its stop signal, and hold up the steps after it."""
+_STOPPING = ("kill", "power", "restart", "pause")
+"""The faults of that schedule, in their order.
+
+A node may ignore its stop signal, and hold up the steps after it. A restart would undo whatever a pause has done.
+"""
+
+_PAUSE_S = 2.0
+"""A pause outlasts the usual timeout of a request, so that the node returns to clients that have given up."""
 
 _RATE = 40
 """The request rate around a fault."""
@@ -67,6 +73,9 @@ _RATE_OF_WORKERS = 150
 
 _SERVICE_S, _DOWNTIME_S = 1.0, 0.1
 """The time for which a system serves between two stops, and the time for which a node stays down."""
+
+_TIMEOUT_S_MIN = 0.15
+"""Around a stop, clients wait until a request counts as slow. With less, a lasting slowdown would not show."""
 
 _STALLS_MAX = 3
 """The dependencies that one run stalls. Each takes seconds of real time."""
@@ -139,7 +148,10 @@ def _plan(subject: Subject, essentials: Sequence[Essential], runs: Sequence[Run]
     if first is None:
         return None
     plan = with_reused_disks(subject.space, profile, first.plan)
-    return first._replace(plan=plan.model_copy(update={"extend": plan.extend + _grace_s(subject, plan)}))
+    fields = {"extend": plan.extend + _grace_s(subject, plan)}
+    if schedule.name == STOPS:
+        fields["timeout"] = max(plan.timeout, _TIMEOUT_S_MIN)
+    return first._replace(plan=plan.model_copy(update=fields))
 
 
 def _grace_s(subject: Subject, plan: Plan) -> float:
@@ -263,9 +275,8 @@ def _stop(subject: Subject, essential: Essential) -> Step:
     """Returns a stop of a role. A group also gets the time to agree on a leader before it."""
     is_group = any(essential.role in group or not subject.has_roles for group in subject.groups)
     after_s = _SERVICE_S + subject.restart_s + (subject.recovery_s if is_group else 0)
-    return Step(
-        _stopping_fault(subject, essential, is_group), _DOWNTIME_S, essential.variant or "short outage", after_s
-    )
+    lasts_s = _PAUSE_S if essential.family == "pause" else _DOWNTIME_S
+    return Step(_stopping_fault(subject, essential, is_group), lasts_s, essential.variant or "short outage", after_s)
 
 
 def _stopping_fault(subject: Subject, essential: Essential, is_group: bool) -> PluginSpec:

@@ -69,7 +69,7 @@ def seen(**fields: Any) -> Profile:
 
 @pytest.mark.system
 def test_the_list_follows_from_what_an_application_does() -> None:
-    stops = "concurrent writes; a kill and a SIGTERM of api and db"
+    stops = "concurrent writes; a kill, a SIGTERM and a pause of api and db"
     crashes = "a power loss and power losses during writes of db"
     assert line(shop(), seen()) == f"{stops}; {crashes}; lost replies; lost requests"
     assert line(shop(), seen(syncing=[], writing=["db"])) == line(shop(), seen()), "it need not sync its files"
@@ -176,7 +176,9 @@ def test_a_failover_behind_an_application_takes_away_the_member_that_it_calls() 
 @pytest.mark.system
 def test_the_list_of_a_group_has_a_failover_only_if_one_can_occur() -> None:
     raft = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
-    assert line(raft, GROUP) == "concurrent writes, a kill, a SIGTERM, a power loss, a partition until a failover"
+    assert (
+        line(raft, GROUP) == "concurrent writes, a kill, a SIGTERM, a pause, a power loss, a partition until a failover"
+    )
     assert line(raft, Profile.model_validate(GROUP.model_dump() | {"failover_ending": "served"})).endswith(
         "a partition"
     )
@@ -190,7 +192,9 @@ def test_nodes_that_never_talk_need_no_partition() -> None:
 
 @pytest.mark.system
 def test_the_list_respects_the_named_faults() -> None:
-    assert line(shop(families=("kill", "pause")), seen()) == "a kill of api and db; kills during writes of db; pauses"
+    assert (
+        line(shop(families=("kill", "pause")), seen()) == "a kill and a pause of api and db; kills during writes of db"
+    )
     assert line(shop(families=()), seen()) == "concurrent writes"
 
 
@@ -218,7 +222,7 @@ def test_the_list_is_open_until_the_first_runs_have_ended() -> None:
 def test_each_item_has_a_plan_with_its_fault_and_the_stops_share_one() -> None:
     essentials = checklist(shop(), seen(), ())
     planned = plans_for_missing(Subject(shop(), seen(), 0, Random(1)), essentials, ())
-    stops = ["kill", "power", "restart"]
+    stops = ["kill", "power", "restart", "pause"]
     assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["sweep"], stops]
     assert [entry.options["loses"] for entry in planned[-1].plan.script if entry.family == "power"] == ["all"]
     assert planned[1].plan.nemeses[0].options["trigger"]["first_start"] is False
@@ -282,14 +286,14 @@ def test_the_work_ends_without_progress(verdict: Any, runs_max: int, rounds: int
 
     def measure(planned: list, *_: Any) -> None:
         seeds.extend(errand.plan.seed for errand in planned)
-        run = ran(verdict=verdict, schedule="one-family", nemeses=("pause",), doubt="it met no request")
+        run = ran(verdict=verdict, schedule="stops", nemeses=("pause",), doubt="it met no request")
         ended.extend(([run] * len(planned))[:runs_max])
 
     with Recorder(tmp_path, "shop") as recorder:
         recorder.append({"call": {"at_s": 0, "targets": ["shop"], "from_seed": 1}})
         runner = SimpleNamespace(ended=ended, measure=measure)
         may_search = do_essentials(shop(families=("pause",)), seen(), (), runner, recorder, lambda _: None)
-        [essential] = recorder.read().calls[0].essentials
+        _, essential = recorder.read().calls[0].essentials
     assert (may_search, len(set(seeds))) == (bool(runs_max), rounds)
     assert essential.obstacle == ("it met no request" if runs_max else "")
 

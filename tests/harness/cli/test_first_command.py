@@ -84,7 +84,9 @@ def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: An
     done = splitbrain("test", "raft", "--seeds", "1", "--jobs", "1")
     assert done.returncode == 0 and done.stdout.startswith("✓ pass  raft: no claim was violated in"), done.stdout
     rows = {line.split()[0]: line for line in done.stdout.splitlines()[2:]}
-    assert "concurrent writes, 3 kills, 3 SIGTERMs, 3 power losses, a partition until a failover" in rows["tried"]
+    assert (
+        "concurrent writes, 3 kills, 3 SIGTERMs, a pause, 3 power losses, a partition until a failover" in rows["tried"]
+    )
     assert "every fault for these claims: " in done.stdout and "goes on" in rows["next"]
     assert "what each fault costs" not in done.stdout
     runs = len(recorded(splitbrain, "raft", 0))

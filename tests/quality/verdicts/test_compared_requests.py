@@ -69,6 +69,14 @@ def test_only_many_requests_that_are_much_slower_count(one_in: int, took_s: floa
     assert has_shortfall(load(), attempts) is expected
 
 
+@pytest.mark.parametrize(("timeout_s", "expected"), [(0.5, True), (0.06, False)])
+def test_a_client_that_gives_up_early_has_seen_a_slow_request_if_it_waited_long_enough(timeout_s, expected):
+    attempts = [write(number) for number in range(200)]
+    for number in range(0, 200, 5):
+        attempts[number] = write(number, {"type": "timeout"}, timeout_s)._replace(reply=Reply.TIMED_OUT)
+    assert has_shortfall(load(), attempts) is expected
+
+
 def continued(fails: Any) -> tuple[int, list[bool]]:
     """Returns the requests of a load that may wait for 1,000, and whether each of its shortfalls has ended."""
     wait = SimpleNamespace(allowed_s=50, left_s=50)
