@@ -10,6 +10,7 @@ import pytest
 
 from splitbrain.harness.campaign import recording
 from splitbrain.harness.campaign.coverage import coverage_rows
+from splitbrain.harness.campaign.fixes import _is_settled
 from splitbrain.harness.campaign.recording import _shortened
 from splitbrain.harness.campaign.results import LAST_FAILURE, document
 from splitbrain.harness.campaign.runner import Settings
@@ -190,6 +191,15 @@ def test_a_failure_whose_plan_has_passed_is_not_open() -> None:
     repeated = run_with([kill("db")], call=1, schedule=LAST_FAILURE, nemeses=("kill",), applied=("kill",))
     found = after_a_failure_under_kills(repeated)
     assert found["failures"][0]["state"] == "passed-since" and "kills" in dict(coverage_rows(found))["tried"]
+
+
+@pytest.mark.parametrize("is_finished", [True, False])
+def test_a_fix_is_tested_again_until_a_command_has_finished_its_search(is_finished: bool) -> None:
+    failed = run_with([kill("db")], verdict=FAIL, nemeses=("kill",), applied=("kill",))
+    repeated = run_with([kill("db")], call=1, schedule=LAST_FAILURE, nemeses=("kill",), applied=("kill",))
+    calls = called(), called(stopped=None if is_finished else UNSURE)
+    record = Record(calls, (failed, repeated, run_with([STEPS], call=1)), scopes={"raft": scope([STEPS, kill("db")])})
+    assert _is_settled(failed, record) is is_finished
 
 
 def test_the_headline_counts_all_runs_that_its_rows_cover() -> None:

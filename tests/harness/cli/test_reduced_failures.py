@@ -37,6 +37,11 @@ def stored_finding(splitbrain: Splitbrain, run: str) -> Any:
     return json.loads(Path(splitbrain.folder, run, "verdict.json").read_text())["finding"]
 
 
+def has_dropped_a_fault(splitbrain: Splitbrain) -> bool:
+    records = (json.loads(file.read_text())["failures"] for file in splitbrain.folder.glob("runs/*/*/failures.json"))
+    return any(record["cause"]["fewest"] == ["clock-1"] for [record] in records)
+
+
 def test_a_run_confirms_its_cause(splitbrain: Splitbrain) -> None:
     answer = splitbrain.json("run", "--plan", "plan.yaml")
     finding = answer["finding"]
@@ -51,7 +56,7 @@ def test_a_run_confirms_its_cause(splitbrain: Splitbrain) -> None:
 
 def test_the_violation_comes_first_and_an_interrupt_keeps_what_is_known(splitbrain: Splitbrain) -> None:
     with splitbrain.started("run", "--plan", "plan.yaml") as running:
-        wait_until(lambda: any(splitbrain.folder.glob("runs/*/*/shrunk.yaml")))
+        wait_until(lambda: has_dropped_a_fault(splitbrain))
         running.send_signal(signal.SIGINT)
         printed, told = running.communicate(timeout=120)
     assert running.returncode == 1 and told.startswith("found a violation: ") and "Traceback" not in told

@@ -97,9 +97,8 @@ def test_a_real_failure_shrinks_to_a_script_that_the_correct_store_does_not_fail
     fields: dict[str, Any] = {"workload": {"name": workload, "keys": 3, "rate": 60}, "expect": [expect]}
     fields |= {"script": [{"at": 2, "lasts": 0.1, "power": {"targets": "all", "loses": "all"}}]}
     fields |= {"nodes": 3, "time": 4, "settle": 1, "patience": 2, "seed": 1}
-    folder = execute(
-        resolve(Plan.build(fields | {"target": {"name": "raft", "bug": "unsynced-promises"}})), tmp_path
-    ).folder
+    broken = Plan.build(fields | {"target": {"name": "raft", "bug": "unsynced-promises"}})
+    folder = execute(resolve(broken), tmp_path).folder
     failure = KnownFailure.of(folder, None, "explain")
     reduction = StoredReduction(folder, failure)
     reduction.run(InProcess(failure), lambda _share: True, ["faults", "load"])
