@@ -132,7 +132,9 @@ def work_of(calls: Sequence[DiskCall], sent_ns: Sequence[int], stops_ns: Sequenc
                 work.early_sync_ns = call.began_ns
             elif call.action in ("create", "truncate", "remove", "rename"):
                 tears.pop(call.new_name or call.file, None)
-        if first.action != "loss":
+        # splitbrain syncs the whole disk before the load, and after erasing it. Unlike a program, it takes no time.
+        is_splitbrains = first.file == "/" and (first.time_ns <= 0 or first.began_ns == first.time_ns)
+        if first.action != "loss" and not is_splitbrains:
             events.append(work)
     _note_missing_syncs(events, stops_ns)
     return events
