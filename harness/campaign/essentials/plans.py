@@ -57,7 +57,7 @@ TOTAL_LOSS = "all unsynced data"
 """The variant of a power loss that discards all unsynced data."""
 
 _STOPPING = ("kill", "power", "restart", "pause")
-"""The faults of that schedule, in their order.
+"""The faults of that schedule, in their order. Power losses have a run of their own.
 
 A node may ignore its stop signal, and hold up the steps after it. A restart would undo whatever a pause has done.
 """
@@ -113,8 +113,8 @@ def plans_for_missing(subject: Subject, missing: Sequence[Essential], runs: Sequ
 
 def _shared_run(essential: Essential) -> object:
     """Returns a value that is equal for the essentials that one run can do."""
-    if _is_stop(essential):
-        return STOPS
+    if _is_stop(essential):  # a power loss waits for unsynced data, and would come after the pause
+        return STOPS, essential.family == "power"
     if essential.kind in ("crash-points", "claim"):
         return essential.kind, essential.family, essential.workload
     if essential.kind == "deployment":  # one script moves several roles

@@ -222,11 +222,11 @@ def test_the_list_is_open_until_the_first_runs_have_ended() -> None:
 def test_each_item_has_a_plan_with_its_fault_and_the_stops_share_one() -> None:
     essentials = checklist(shop(), seen(), ())
     planned = plans_for_missing(Subject(shop(), seen(), 0, Random(1)), essentials, ())
-    stops = ["kill", "power", "restart", "pause"]
-    assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["sweep"], stops]
+    stops = ["kill", "restart", "pause"]
+    assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["sweep"], stops, ["power"]]
     assert [entry.options["loses"] for entry in planned[-1].plan.script if entry.family == "power"] == ["all"]
     assert planned[1].plan.nemeses[0].options["trigger"]["first_start"] is False
-    assert planned[-1].plan.extend > 20, "both roles may ignore their SIGTERM for ten seconds"
+    assert planned[-2].plan.extend > 20, "both roles may ignore their SIGTERM for ten seconds"
 
 
 def at_point(name: str, times: int, role: str = "db") -> FaultCount:
