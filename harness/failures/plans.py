@@ -16,7 +16,7 @@ from splitbrain.harness.contracts import abilities
 from splitbrain.harness.contracts.abilities import Place
 from splitbrain.harness.contracts.aimed_faults import ANY_POINT, TRIGGER
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.explaining.cause import NOISE_IN_WORDS
+from splitbrain.harness.explaining.cause import FEW_FAULTS, NOISE_IN_WORDS
 from splitbrain.harness.history.faults import Effect, FaultDocument, Status, family_of, installed_description
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.nemeses import PACKAGES
@@ -273,6 +273,9 @@ _IN_EACH_FAULT, _BACKGROUND_S_MIN, _BACKGROUND_S_MAX = 4, 0.02, 0.2
 _FOR_COVERAGE = 150
 """The operations for which its extension has room. They nearly always include a write on each of twenty keys."""
 
+_BURST, _BURST_S = 40, 0.04
+"""The operations around the start of a fault, and their time. Few take less than the millisecond between two."""
+
 _VARIED_KEYS = 20
 """The most keys through which variations move a plan's operations. The test of a fix needs one run for each."""
 
@@ -304,6 +307,7 @@ def reliable_candidates(smallest: FailingRun, recorded: FailingRun, *, may_short
             yield _with_background(alone, recorded.plan)
             alone = with_drawn_load(alone, recorded.plan)
         yield alone
+        yield from filter(None, [_with_bursts(alone)])
         repeated = alone if alone.nemeses else _repeated(alone)
         busier = with_busier_load(repeated if smallest.faults else alone)
         yield from filter(None, [repeated, busier] if smallest.faults else [busier, repeated])
@@ -325,6 +329,20 @@ def _with_background(plan: Plan, recorded: Plan) -> Plan:
     plan = plan.model_copy(update={"operations": steps, "concurrency": concurrency, "extend": extend_s})
     keys = keys_of(plan)
     return with_keys(plan, max(keys, min(keys_of(recorded) or 0, _VARIED_KEYS))) if keys else plan
+
+
+def _with_bursts(plan: Plan) -> Plan | None:
+    """Returns a plan that keeps each node busy while a fault begins, or None if its faults have no fixed times."""
+    experiment = resolve(plan)
+    rate = experiment.workload.rate if experiment.load.has_clients and plan.arrivals != "fixed" else None
+    if not rate or not 0 < len(plan.script) <= FEW_FAULTS or plan.nemeses or plan.failover_waits:
+        return None
+    bursts = (
+        Step(at=round(max(entry.at - _BURST_S / 2, 0), 3), node=node, times=_BURST, every=_BURST_S / _BURST)
+        for entry in plan.script
+        for node in experiment.system.serving[: plan.concurrency]
+    )
+    return within_load(plan.model_copy(update={"operations": [Step(at=0, every=1 / rate), *bursts]}))
 
 
 def with_extension(plan: Plan) -> Plan:

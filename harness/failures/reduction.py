@@ -271,7 +271,8 @@ class Reduction:
         unfinished, before = self._pool.unfinished, self.smallest
         steps()
         self.was_cut_short |= self._pool.unfinished > unfinished
-        if stage != "load" and self.smallest.ids != before.ids:
+        has_new_steps = self.smallest.plan.operations != before.plan.operations
+        if stage != "load" and (self.smallest.ids != before.ids or has_new_steps):
             self._reopen("load")
         if stage != "cause" and self.smallest is not before:  # what is known about the smallest run is void
             self._reopen("cause")

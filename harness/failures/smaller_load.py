@@ -49,7 +49,7 @@ def shrink_load(replays: Replays, tries: int = _TRIES) -> None:
         _drop_steps(replays, tries)
         if _fold_bulk(replays):
             _drop_steps(replays, tries)
-            _halve_bulk(replays)
+        _halve_bulk(replays)
         _drop_idle_time(replays, tries)
         _drop_keys_and_clients(replays)
     if (plan := replays.smallest.plan).value_size:
@@ -229,7 +229,9 @@ def _halve_bulk(replays: Replays) -> None:
         return step.model_copy(update={"times": step.times // 2, "every": 2 * step.every})
 
     plan = replays.smallest.plan
-    while replays.find_smaller([_with_steps(plan, list(map(halved, plan.operations or ())))]):
+    while (steps := list(map(halved, plan.operations or ()))) != (plan.operations or []):
+        if not replays.find_smaller([_with_steps(plan, steps)]):
+            return
         plan = replays.smallest.plan
 
 

@@ -234,6 +234,15 @@ def test_a_fault_that_must_meet_a_request_gets_a_busier_load() -> None:
     assert (cause["faults"], cause["rate"]) == (["kill-1"], {"failed": 6, "runs": 6})
 
 
+def test_a_fault_that_must_meet_a_request_in_flight_gets_a_burst() -> None:
+    def is_in_burst(plan: Plan) -> bool:
+        return any(step.span_s[0] < plan.script[0].at < step.span_s[1] for step in plan.operations or ())
+
+    system = System(lambda plan, ids: bool(ids) and (plan.load_seed is None or is_in_burst(plan)))
+    cause = reduced(system, reduction_of(plan_with(1))).cause
+    assert (cause["faults"], cause["rate"]) == (["kill-1"], {"failed": 6, "runs": 6})
+
+
 def test_one_passing_replay_without_faults_convicts_no_fault() -> None:
     cause = reduced(System(lambda plan, ids: bool(ids) or plan.load_seed is not None)).cause
     assert (cause["standing"], cause["faults"]) == ("no-fault", [])
