@@ -182,7 +182,7 @@ def test_an_outage_that_a_checker_finds_reaches_each_summary_of_a_run(tmp_path: 
 def test_a_checker_that_crashes_on_a_known_limit_is_an_error_of_the_campaign() -> None:
     limit = replace(CLEAN, claim="limit", negated=True, verdict=Verdict.ERROR, why="it crashed")
     run = summary(PLAN, JudgedRun(1, (CLEAN, limit), "", "", 1, 1, 1), Path())
-    assert (results.verdict([run], 0), run.problem) == (Verdict.ERROR, "it crashed")
+    assert (results.verdict_of(Record((), (run,)), 0), run.problem) == (Verdict.ERROR, "it crashed")
 
 
 def test_a_claim_that_an_invocation_did_not_test_has_no_verdict() -> None:
