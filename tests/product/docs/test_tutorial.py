@@ -58,7 +58,7 @@ RUN = [README, ROOT / "docs" / "plan.md", *CHAPTERS]
 
 
 @pytest.mark.system
-@pytest.mark.long(but=["README.md-1", "README.md-4", "README.md-6", "tutorial-2"])
+@pytest.mark.long(but=["README.md-1", "README.md-2", "README.md-3", "tutorial-2"])
 @pytest.mark.parametrize("command", [command for file in RUN for command in commands_of(file)])
 def test_a_command_ends_and_prints_as_told(command: pages.Command, tmp_path: Path) -> None:
     for name, text in pages.read(command.file).files.items():
