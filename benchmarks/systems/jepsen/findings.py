@@ -148,5 +148,5 @@ FINDINGS = (
     ),
     Finding("mongodb-strongest-concerns", deployments.MONGODB_SHARDED, _NO_SNAPSHOT, _HEALTHY, workload="append"),
     # https://jepsen.io/blog/2020-01-30-etcd-3.4.3
-    Finding("etcd-locks", deployments.ETCD, ("fencing",), _HEALTHY),
+    Finding("etcd-locks", deployments.ETCD, ("old-token", "lost-write"), _HEALTHY),
 )

@@ -105,6 +105,11 @@ def test_an_anomaly_counts_only_at_the_level_of_the_finding(tmp_path: Path, leve
     assert shown("postgresql", tmp_path, recorded(tmp_path, surprising)) == expected
 
 
+def test_a_finding_is_recognized_by_its_anomaly_and_not_by_its_checker(tmp_path: Path) -> None:
+    run = replace(stored_run(tmp_path), surprises=(Failure("fencing", "old-token", "a stale holder", ""),))
+    assert shown("etcd", tmp_path, recorded(tmp_path, run)) == in_both_groups("etcd-locks")
+
+
 def test_a_surprise_below_the_first_screen_does_not_count(tmp_path: Path) -> None:
     others = [replace(PASSED, surprises=(Failure("claim", f"type-{n}", "", ""),)) for n in range(BRIEF_MAX)]
     lossy = replace(stored_run(tmp_path, fault("power", *ALL_NODES)), impact=Impact(lost_writes=2))
