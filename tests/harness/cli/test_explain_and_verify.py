@@ -120,8 +120,13 @@ def test_without_the_old_build_or_its_rate_nothing_is_called_fixed(splitbrain: S
 @pytest.mark.parametrize(("command", "kept"), [("explain", "shrunk.yaml"), ("shrink", "shrunk.yaml")])
 def test_an_interrupt_keeps_the_best_result(splitbrain: Splitbrain, run: str, command: str, kept: str) -> None:
     folder = splitbrain.folder / run
+
+    def has_dropped_faults() -> bool:  # the first smaller plan may only have fewer operations
+        [failure] = json.loads((folder / "failures.json").read_text())["failures"]
+        return failure["cause"].get("fewest") == ["pause-1", "kill-1"]
+
     with splitbrain.started(command, run) as running:
-        wait_until((folder / kept).exists)
+        wait_until(lambda: (folder / kept).exists() and (folder / "failures.json").exists() and has_dropped_faults())
         running.send_signal(signal.SIGINT)
         printed, told = running.communicate(timeout=120)
     assert "Traceback" not in told
