@@ -64,8 +64,9 @@ def run_phases(
 ) -> None:
     """Executes the phases in turn. Each does nothing once the runner has reached a limit.
 
-    They are the earlier failures, the vendor's excuses, the first runs, the essentials, a database's rows about its
-    primary, the overload, and the search. `splitbrain test` may exceed its minute for those before the overload.
+    They are the earlier failures, the vendor's excuses, the first runs, a database's first long run, the essentials,
+    its rows about the primary, the overload, and the search. `splitbrain test` may exceed its minute for those before
+    the overload.
     """
     spaces, record, call = agenda.spaces, recorder.read(), len(agenda.before.calls)
     seeds = Seeds(agenda.before.seeds(agenda.from_seed), runner.settings.runs_max)
@@ -79,6 +80,8 @@ def run_phases(
     profiles = {} if agenda.is_blind else completed_profiles(spaces, recorder, runner, seeds.next, again=is_new_build)
     if runner.has_mistake:
         return
+    exploring = [_Exploring(name, explorers[name], profiles.get(name), runner.ended) for name in explorers]
+    runner.measure([errand for goal in exploring for errand in goal.begin_first_long_run()])
     for space in spaces if agenda.is_test else ():
         if not do_essentials(space, profiles[space.target.name], counted, runner, recorder, announce):
             _recorded_chooser(agenda, profiles, evidence, runner, recorder)  # its scope says what is untried
@@ -90,7 +93,6 @@ def run_phases(
     end_measuring()
     chooser = _recorded_chooser(agenda, profiles, evidence, runner, recorder)
     if spaces:
-        exploring = [_Exploring(name, explorers[name], profiles.get(name), runner.ended) for name in explorers]
         # Whoever has named the faults would not gain from other plans.
         may_replace = all(space.bounds.families is None for space in spaces)
         search = SeededSearch(chooser, seeds, runner.ended, may_replace=may_replace)
@@ -164,6 +166,12 @@ class _Exploring(Goal):
     def __init__(self, target: str, explorer: Explorer, profile: Profile | None, ended: Sequence[Run]) -> None:
         self._target, self._explorer, self._ended = target, explorer, ended
         explorer.profile = profile or explorer.profile
+
+    def begin_first_long_run(self) -> Iterator[Errand]:
+        """That run does not wait for its share, because the essentials alone may use up the budget."""
+        if excursion := self._explorer.first_long_run():
+            self._explorer.begin(excursion)
+            yield _errand(excursion)
 
     def due(self, running: Sequence[Errand]) -> Iterator[Errand]:
         if not any(errand.schedule in (EXCUSE, LONG, GAP) for errand in running):

@@ -140,6 +140,11 @@ class Explorer:
         plan = tour.plan(situation, self.profile, turn=0)
         return [plan, *filter(None, [self._with_forgetful_replica(tour, situation.family, 0, plan.ideals)])]
 
+    def first_long_run(self) -> Excursion | None:
+        """Returns a long run, unless the database has had one. See `begin`."""
+        has_had_one = any((run.target, run.schedule) == (self._tour.target, LONG) for run in self._earlier)
+        return None if has_had_one else self._long_run(())
+
     def due(self, ended: Sequence[Run]) -> Iterator[Excursion]:
         """Yields a long run and the run of a gap, if those have had less than their share. See `begin`.
 

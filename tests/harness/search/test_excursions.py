@@ -89,6 +89,12 @@ def test_long_runs_have_many_clients_on_fresh_keys_and_a_third_of_the_time() -> 
         assert any(excursion.schedule == LONG for excursion in due) == is_due
 
 
+def test_only_the_first_long_run_of_a_build_precedes_the_essentials() -> None:
+    first = explorer("postgresql").first_long_run()
+    assert first.schedule == LONG
+    assert explorer("postgresql", as_run(first)).first_long_run() is None
+
+
 def test_a_long_run_grows_only_after_a_cheap_one() -> None:
     [first] = explorer("postgresql").due([])
     for cpu_s, factor in ((3, 2), (30, 1)):
