@@ -316,7 +316,7 @@ def bugs_page(bugs: Sequence[PublishedBug]) -> str:
     parts = [_INTRODUCTION]
     for kind, group in by_kind(bugs).items():
         parts += [f"## {kind.value} ({len(group)})\n", _table(group)]
-    headlines = re.findall(r"^\*\*(.+?)\*\*", FINDINGS.read_text(encoding="utf-8"), re.MULTILINE)
+    headlines = re.findall(r"^- ", FINDINGS.read_text(encoding="utf-8"), re.MULTILINE)
     return "\n".join([*parts, _OTHER_FINDINGS.format(count=len(headlines)), _CUSTOM_BUGS])
 
 
