@@ -277,7 +277,7 @@ class Maelstrom(Target):
         latency: mean latency of messages between nodes, in milliseconds; 0 for a fast network.
         distribution: the latency distribution: `constant`, `uniform` or `exponential`.
         topology: the neighbour graph that nodes receive in a `topology` message: `line`, `grid`, `tree`,
-            `tree3`, `tree4` or `total`; by default no such message is sent.
+            `tree2`, `tree3`, `tree4` or `total`; by default no such message is sent.
         records: whether to save all messages beside the nodes' log files.
     """
 

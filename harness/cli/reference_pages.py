@@ -5,7 +5,7 @@ A page has each plugin's summary, and every option with its default. `splitbrain
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,7 +19,7 @@ _INTRODUCTIONS = {
     "targets": "A target is a system under test. `splitbrain list targets NAME` also prints its workloads and "
     "claims, and describes the bugs that the option `bug` plants.",
     "workloads": "A workload generates [client operations](../target-file.md#operations). Select one with "
-    "`--workload NAME`. `splitbrain list workloads NAME` has more details.",
+    "`--workload NAME`. `splitbrain list workloads NAME` also prints the expectations that it supports.",
     "nemeses": "A nemesis injects one family of [faults](../faults.md). Select nemeses with `--nemesis NAME,NAME`. "
     "`splitbrain list nemeses NAME` has more details.",
     "checkers": "A [checker](../checkers.md) verifies a property of a history. Select one with `--expect NAME`.",
@@ -61,11 +61,16 @@ def page(kind: str) -> str:
     described = {printed_checker_name(name): _described(kind, name) for name in reference.plugin_names(kind)}
     parts = [f"# {kind.capitalize()}", _INTRODUCTIONS[kind]]
     if common := _common(one for one in described.values() if isinstance(one, Entry)):
-        rows = [(_code(name), meaning) for name, meaning in common.items()]
-        parts += ["## Common options", _table(("option", "meaning"), rows)]
+        parts += ["## Common options", "\n".join(list_item(name, "", meaning) for name, meaning in common.items())]
     for name, entry in described.items():
         parts += [f"## {name}", *_section(entry, common)]
     return "\n\n".join(parts) + "\n"
+
+
+def list_item(name: str, default: str, meaning: str) -> str:
+    """Returns the line of an option or a field. Many have no default, which would leave a table's column empty."""
+    note = "" if not default else " (required)" if default.strip("`") == "required" else f" (default: {default})"
+    return f"- `{name}`{note}: {' '.join(meaning.split())}"
 
 
 def _described(kind: str, name: str) -> Entry | HarnessError:
@@ -105,8 +110,7 @@ def _section(entry: Entry | HarnessError, common: Mapping[str, str]) -> Iterator
     if of_clients := [one for one in entry.options if one.name in passed_on and one not in shared]:
         yield f"Options of [its protocol](protocols.md#{entry.name}): {', '.join(map(_with_default, of_clients))}."
     if own := [one for one in entry.options if one not in shared + of_clients]:
-        rows = [(_code(one.name), _code(default_in_words(one)), one.meaning) for one in own]
-        yield _table(("option", "default", "meaning"), rows)
+        yield "\n".join(list_item(one.name, _code(default_in_words(one)), one.meaning) for one in own)
     for title, names in _name_lists(entry):
         if names:
             yield f"{title}: {', '.join(map(_code, names))}."
@@ -123,21 +127,14 @@ def _options_of_protocol(entry: Entry) -> set[str]:
 def _name_lists(entry: Entry) -> list[tuple[str, list[str]]]:
     if entry.kind == "targets":
         return [("Planted bugs", [bug["name"] for bug in entry.facts.get("bugs", ())])]
+    if entry.kind == "workloads":
+        return []
     return [] if "members" in entry.facts else reference.name_lists(entry)  # a package's summary names its members
 
 
 def _with_default(option: Setting) -> str:
     default = default_in_words(option)
     return _code(f"{option.name}: {default}" if default else option.name)
-
-
-def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    lines = [head, ["---"] * len(head), *([_cell(cell) for cell in row] for row in rows)]
-    return "\n".join(f"| {' | '.join(line)} |".replace("|  |", "| |") for line in lines)
-
-
-def _cell(markdown: str) -> str:
-    return " ".join(markdown.split()).replace("|", "\\|")
 
 
 def _prose(text: str) -> str:

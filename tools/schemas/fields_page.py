@@ -9,6 +9,7 @@ from pydantic import BaseModel
 from pydantic.fields import FieldInfo
 
 from splitbrain.harness.cli.reference import inline
+from splitbrain.harness.cli.reference_pages import list_item
 from splitbrain.harness.images.downloads import Package
 from splitbrain.targets.target_files import fields, sections
 from splitbrain.workloads.api.learned import model as learned
@@ -54,7 +55,7 @@ def text() -> str:
     parts = [_HEAD]
     for title, model in SECTIONS.items():
         general = inspect.cleandoc(model.__doc__ or "")
-        parts += [f"## {title}", general, "\n".join(_table(model, _own_fields(model)))]
+        parts += [f"## {title}", general, "\n".join(_items(model, _own_fields(model)))]
     return _PAGE_NAME.sub(r"([\1](../\1\2))", "\n\n".join(parts)) + "\n"
 
 
@@ -64,13 +65,10 @@ def _own_fields(model: type[BaseModel]) -> list[str]:
     return [name for name in model.model_fields if not any(name in base.model_fields for base in bases)]
 
 
-def _table(model: type[BaseModel], names: Collection[str]) -> Iterator[str]:
+def _items(model: type[BaseModel], names: Collection[str]) -> Iterator[str]:
     meanings = descriptions.from_docstrings(model, names)
-    yield "| field | default | meaning |"
-    yield "| --- | --- | --- |"
     for name in names:
-        cells = [f"`{name}`", _default(model.model_fields[name]), meanings[name].replace("|", "\\|")]
-        yield f"| {' | '.join(cells)} |".replace("|  |", "| |")
+        yield list_item(name, _default(model.model_fields[name]), meanings[name])
 
 
 def _default(field: FieldInfo) -> str:

@@ -130,10 +130,10 @@ def test_a_plugin_that_does_not_load_is_one_line_with_the_reason() -> None:
 
 
 @pytest.mark.usefixtures("third_party")
-def test_the_page_has_them_all_and_no_cell_breaks_its_table() -> None:
+def test_the_page_has_them_all_and_marks_a_required_option() -> None:
     page = reference_pages.page("workloads")
     assert "## x-load\n\nReads and writes | at once." in page
-    assert "| `high` | `required` | The ends of low\\|high. |" in page
+    assert "- `high` (required): The ends of low|high.\n" in page
     assert "## x-gone\n\nWorkload 'x-gone' of reference-plugins does not load" in page
 
 
@@ -142,7 +142,7 @@ def test_an_option_that_many_plugins_share_is_described_once_and_keeps_each_defa
     assert page.count("Operations per second, over all clients") == 1
     assert "`rate: 100`" in page and "`rate: 400`" in page
     assert "`mix: {transfer: 3, read: 1}`" in page
-    assert "| `accounts` | `8` | Number of accounts" in page
+    assert "- `accounts` (default: `8`): Number of accounts" in page
 
 
 @pytest.mark.usefixtures("third_party")

@@ -5,6 +5,7 @@ python -m tests.targets.promises.manual
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,25 +17,25 @@ PAGE = Path(__file__).parents[3] / "docs" / "database-promises.md"
 _INTRODUCTION = """\
 # What each database promises
 
-These tables decide the [default claims](databases.md#default-claims) of a database. Each row applies to a server that
-reports the facts in its first column, and links to the vendor's statement.
+These rules decide the [default claims](databases.md#default-claims) of a database from the facts that its server
+reports. Each links to the vendor's statement.
 
 | the default claims | meaning |
 | --- | --- |
-| keep writes | No acknowledged write may be lost under these faults, unless another row gives that up. |
+| keep writes | No acknowledged write may be lost under these faults, unless another rule gives that up. |
 | measure losses | Runs report the writes that these faults lose, and do not fail for them. |
 | omit | No default claim covers these faults, because the server may not work again after them. |
 
-If `storage` is memory or perhaps memory, the default claims omit `kill` and `power`, except for TiDB and where a table
+If `storage` is memory or perhaps memory, the default claims omit `kill` and `power`, except for TiDB and where a rule
 says otherwise.
 
 Most facts are settings of the server. `acks`, `sync`, `queues`, `write_concern` and `j` (`journal`) are options of the
 clients. `replication` is `certified` for several writers in Galera or Group Replication.
 
-splitbrain's tests run each row on the real server, unless the page says otherwise. A language model has compared the
-rows, except those about clocks, with stored and partly older copies of the vendors' documentation (model-labelled).
+splitbrain's tests run each rule on the real server, unless the page says otherwise. A language model has compared the
+rules, except those about clocks, with stored and partly older copies of the vendors' documentation (model-labelled).
 
-The tables differ from the vendors in these cases. State your own `claims` if one of them concerns you.
+The rules differ from the vendors in these cases. State your own `claims` if one of them concerns you.
 
 - **Redis and Valkey** get no claim for a power loss, because a torn file may stop the server.
 - **NATS** without `sync_interval: always` gets none either, because a whole stream may vanish.
@@ -56,11 +57,10 @@ def _section(product: Product) -> str:
         parts.append("No test runs this product.")
     original = next(other for other in PRODUCTS if _meanings(other) == _meanings(product))
     if original is product:
-        lines = (_line(row) for row in product.rows if row != in_memory())
-        parts.append("\n".join(["| if | the default claims |", "| --- | --- |", *lines]))
+        parts.append("\n".join(_lines(row for row in product.rows if row != in_memory())))
     else:
         sources = dict.fromkeys(row.source for row in product.rows)
-        parts.append(f"The table of {original.name} applies. Sources: {', '.join(f'<{url}>' for url in sources)}.")
+        parts.append(f"The rules of {original.name} apply. Sources: {', '.join(f'<{url}>' for url in sources)}.")
     return "\n" + "\n\n".join(parts) + "\n"
 
 
@@ -68,10 +68,15 @@ def _meanings(product: Product) -> list[Row]:
     return [replace(row, source="") for row in product.rows]
 
 
-def _line(row: Row) -> str:
-    conditions = ", ".join(_condition(name, condition) for name, condition in row.when.items()) or "always"
-    unshown = " (untested)" if row.unshown else ""
-    return f"| {conditions} | [{_effects(row)}]({row.source}){unshown} |"
+def _lines(rows: Iterable[Row]) -> Iterator[str]:
+    """Yields one rule for all rows that have the same effects and the same source."""
+    cases: dict[str, list[str]] = {}
+    for row in rows:
+        rule = f"[{_effects(row)}]({row.source}){' (untested)' if row.unshown else ''}"
+        conditions = " and ".join(_condition(name, condition) for name, condition in row.when.items())
+        cases.setdefault(rule, []).append(conditions)
+    for rule, conditions in cases.items():
+        yield f"- If {', or if '.join(conditions)}, {rule}." if all(conditions) else f"- Always {rule}."
 
 
 def _condition(name: str, condition: Condition) -> str:
@@ -91,7 +96,9 @@ def _effects(row: Row) -> str:
     measured = row.loses if not row.damages else [fault for fault in row.loses if fault not in row.damages]
     by_faults = {"keep writes under": row.keeps, "measure losses under": measured, "omit": row.damages}
     effects = [f"{effect} {_faults(faults)}" for effect, faults in by_faults.items() if faults]
-    effects += [f"check `{level}` as `{model}`" for level, model in row.isolation.items()]
+    for model in dict.fromkeys(row.isolation.values()):
+        levels = " and ".join(f"`{level}`" for level, checked in row.isolation.items() if checked == model)
+        effects.append(f"check {levels} as `{model}`")
     return "; ".join([*effects, *([row.trait.value] if row.trait else [])])
 
 
