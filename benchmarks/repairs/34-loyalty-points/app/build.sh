@@ -1,4 +1,0 @@
-#!/bin/sh
-set -e
-cd "$(dirname "$0")"
-CGO_ENABLED=0 go build -buildvcs=false -o points .

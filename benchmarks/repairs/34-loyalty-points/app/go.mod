@@ -1,3 +1,0 @@
-module points
-
-go 1.27
