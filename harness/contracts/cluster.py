@@ -244,7 +244,7 @@ class Processes:
         """Kills one child process of a node's programs, and waits up to `wait_s` seconds until another replaces it.
 
         If the fault has paused the node at an event, `resumes` must be true. The evidence has `program` and `pid`, and
-        `successor_pid` if the process was replaced and the node listens on its ports.
+        `successor_pid` if the process was replaced.
         """
         raise NotImplementedError
 

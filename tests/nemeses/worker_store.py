@@ -9,6 +9,7 @@ Three forked workers take turns with a lock, and the master replaces any that di
   another may have done so and taken the lock meanwhile.
 - `forking`, `scheduling`: the master never replaces its only worker. It forks a handler for each connection, which
   waits for that worker, or a short job several times a second.
+- `stuck-start`: the only worker opens the port itself, once no file says that an earlier one is running.
 - `proxy`, `forgetful-proxy`: forwards to `HOST`, which it looks up for each request, or only once.
 """
 
@@ -125,6 +126,16 @@ def fork_jobs() -> None:
         os.waitpid(job, 0)
 
 
+def wait_for_predecessor() -> None:
+    while os.access("/dev/shm/running", os.F_OK):
+        time.sleep(0.1)
+    os.close(os.open("/dev/shm/running", os.O_CREAT))
+
+
+if KIND == "stuck-start":
+    while os.fork():
+        os.wait()
+    wait_for_predecessor()
 LISTENER = socket.create_server((os.environ["ADDRESS"], PORT))
 if HOST:
     UPSTREAM = socket.gethostbyname(HOST[0]) if KIND == "forgetful-proxy" else HOST[0]
@@ -132,6 +143,8 @@ if HOST:
 TOKEN = os.pipe()
 os.write(TOKEN[1], b".")
 os.close(os.open("values", os.O_CREAT))
+if KIND == "stuck-start":
+    work()
 if KIND == "forking":
     TICKETS = os.pipe()
     fork_handlers()

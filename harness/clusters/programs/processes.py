@@ -119,19 +119,25 @@ class Processes(contracts.Processes):
         return Evidence(Status.APPLIED, measured | ({"successor_pid": successor.pid} if successor else {}))
 
     async def _successor(self, node: str, killed: Child, known: Collection[int], wait_s: float) -> Child | None:
-        """Waits for the process that replaces one that has just been killed. It is not among the `known` ones."""
-        killed_ns, seen_ns = self.now(), dict[int, int]()
+        """Waits for the process that replaces one that has just been killed. It is not among the `known` ones.
+
+        A replacement counts even if it never listens. A restart of the node would cure whatever it is waiting for.
+        """
+        killed_ns, seen_ns, successor = self.now(), dict[int, int](), None
+
+        def has_lasted(child: Child) -> bool:
+            since_ns = seen_ns.setdefault(child.serial, self.now())
+            return self.now() - since_ns >= child.trial_ns(since_ns - killed_ns)
+
         while self.now() < killed_ns + wait_s * 1e9:
             await asyncio.sleep(POLL_S)
             if self.states()[node] == STOPPED:
+                return None
+            new = (child for child in self._children(node) if child.serial not in known and child.succeeds(killed))
+            successor = next(filter(has_lasted, new), None)
+            if successor and await _listens(self.nodes[node]):
                 break
-            for child in self._children(node):
-                if child.serial in known or not child.succeeds(killed):
-                    continue
-                since_ns = seen_ns.setdefault(child.serial, self.now())
-                if self.now() - since_ns >= child.trial_ns(since_ns - killed_ns) and await _listens(self.nodes[node]):
-                    return child
-        return None
+        return successor
 
     def _children(self, node: str) -> list[Child]:
         return [Child(**child) for child in self._control.ask("children", node=node)]
