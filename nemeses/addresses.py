@@ -8,6 +8,9 @@ from splitbrain.harness.contracts.target import Target
 _FIRST_STAND_IN = IPv4Address("198.18.100.100")
 """The cluster has not chosen the addresses yet. The stand-ins have equal lengths, so that none is part of another."""
 
+_OFFERED = ("NODES", "PEERS")
+"""A target file gives every program these variables. Only its calls show whether it uses their addresses."""
+
 
 def fixed_addresses(target: Target, system: System) -> dict[str, str]:
     """Returns the reason for each node that must keep its address.
@@ -21,7 +24,8 @@ def fixed_addresses(target: Target, system: System) -> dict[str, str]:
     fixed = {node.name: why for node in system.nodes if (why := _fixed_by_network(node, system))}
     for holder in system.names:
         for daemon in service.daemons(holder, addresses, "/data"):
-            files, others = " ".join(daemon.files.values()), " ".join([*daemon.argv, *daemon.env.values()])
+            variables = (value for name, value in daemon.env.items() if name not in _OFFERED)
+            files, others = " ".join(daemon.files.values()), " ".join([*daemon.argv, *variables])
             for node, address in addresses.items():
                 if address in files or (node != holder and address in others):
                     fixed.setdefault(node, f"its address is in the configuration of {holder}")

@@ -85,6 +85,13 @@ def test_a_worker_that_dies_with_a_shared_lock_blocks_its_successor(tmp_path: Pa
 
 @pytest.mark.system
 @needs_supervisor
+def test_no_restart_cures_a_replacement_that_hangs_in_its_start(tmp_path: Path) -> None:
+    outcome = run(tmp_path, server("stuck-start"), KILL_ONE)
+    assert (outcome.verdict, outcome.faults[0]["resolved"]["replaced_on"]) == (Verdict.FAIL, ["n1"])
+
+
+@pytest.mark.system
+@needs_supervisor
 @pytest.mark.parametrize(
     ("target", "replaced"),
     [
@@ -168,6 +175,12 @@ def test_a_configured_address_cannot_change(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="new address: its address is in the configuration of proxy"):
         admit(resolve(Plan.build(plan_fields(tmp_path, target, MOVE))))
     assert not plans_named("new-address", described(tmp_path, **target), Profile(called=("store",)))
+
+
+@needs_supervisor
+def test_a_peer_may_move_although_every_program_is_offered_its_address(tmp_path: Path) -> None:
+    peers = described(tmp_path, count=3, command=[*PROGRAM, "proxy", "n1"])
+    assert plans_named("new-address", peers, Profile(called=("",)))
 
 
 @pytest.mark.parametrize(
