@@ -400,11 +400,14 @@ class ClaimSeries(Series):
             yield self._search.choose(seed, owed)
 
     def _essentials(self, standing: CaseStatus, search: Search, space: SearchSpace, profile: Profile) -> _Runs:
-        """Yields the runs that a case still needs. Those for an earlier case have usually left none."""
+        """Yields the runs that a case still needs for a pass, which an outage rules out.
+
+        Those for an earlier case have usually left none.
+        """
         experiments = standing.experiments
         yield from self._counted()
         for _, missing, planned in rounds(space, profile, lambda: experiments.short_runs):
-            if not case.runs_wanted_for_claim(standing):
+            if standing.outages or not case.runs_wanted_for_claim(standing):
                 return
             experiments.missing = missing
             yield from map(search.for_essential, planned)
