@@ -94,7 +94,7 @@ def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Pat
     ("ailment", "workload", "fields", "words"),
     [
         ("locked-database", "read-write", {}, "database is locked"),
-        ("one-in-five-hangs", "read-write", {"timeout": 0.2, "time": 7}, "timeout"),
+        ("one-in-five-hangs", "read-write", {"timeout": 0.2, "time": 7}, "took over 0.1 s now"),
         ("false-conflicts", {"name": "lock", "keys": 6, "rate": 60}, {}, "held"),
     ],
     ids=["a conflict without a rival", "a short timeout", "a refusal of a free lock"],

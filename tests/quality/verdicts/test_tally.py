@@ -28,7 +28,7 @@ from splitbrain.harness.gate.baseline import Accepted
 from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.running.outcome import Outcome
-from splitbrain.harness.search.record import Record
+from splitbrain.harness.search.record import Call, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.selftest import published, selftest
 from splitbrain.harness.selftest.selftest import Scorecard
@@ -92,7 +92,7 @@ def gate(outcomes: list[Outcome]) -> dict[str, tuple[Verdict, int, int]]:
 def campaign(outcomes: list[Outcome]) -> dict[str, Any]:
     lines = [json.dumps(summary(PLAN, judged_run(outcome), Path()).to_json()) for outcome in outcomes]
     runs = tuple(Run.from_json(json.loads(line), 0) for line in lines)
-    return results.document("name", Record((), runs), 0, 1)
+    return results.document("name", Record((Call(0, ("raft",), 1),), runs), 0, 1)
 
 
 def verify(outcomes: list[Outcome]) -> FixTest:
