@@ -180,7 +180,7 @@ def _plan(level: Level, profile: Profile, turn: int, seed: int) -> Plan:
     drafted = drafts(level.space, schedule, random) if schedule else []
     if not drafted:
         return _without_faults(level, load, seed)
-    small_values = profile.model_copy(update={"large_values": (), "padded_values": ()})
+    small_values = profile.model_copy(update={"large_values": (), "padded_values": (), "size_limits": {}})
     plan = plan_of(level.space, small_values, max(drafted, key=lambda draft: len(draft.checked)), seed, depth=1)
     return _contended(level, plan, load, plan.workload.options["rate"])
 

@@ -455,7 +455,9 @@ def value_size(profile: Profile, draft: Draft, load: Load, random: Random) -> in
     if not load.sizes and (load.churns or random.randrange(3)):
         return 0
     size = in_bytes(random.choice(load.sizes or LARGE_VALUES))
-    return size if draft.workload in profile.large_values else min(size, in_bytes(PADDED_MAX))
+    if draft.workload in profile.large_values:
+        return size
+    return min(size, profile.size_limits.get(draft.workload, in_bytes(PADDED_MAX)))
 
 
 def in_bytes(size: str) -> int:

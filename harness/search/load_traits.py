@@ -4,9 +4,13 @@
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search.drafts import in_bytes
 from splitbrain.harness.search.profile import Profile
+from splitbrain.harness.search.schedule import MEDIUM_VALUES
 from splitbrain.harness.search.space import SearchSpace
 
 LARGE_VALUES, DELETIONS = "large values", "deletions"
+
+KILOBYTES = "values of several kilobytes"
+"""The trait that replaces large values if a system refuses those."""
 
 LARGE_SIZE = "140KB"
 """The least size of a large value. Buffers, and the limits of lines and of frames, often end at 64 or 128 KiB."""
@@ -15,7 +19,9 @@ LARGE_SIZE = "140KB"
 def of_plan(plan: Plan) -> tuple[str, ...]:
     mix = plan.workload.options.get("mix")
     deletes = isinstance(mix, dict) and bool(mix.get("delete"))
-    return (LARGE_VALUES,) * (plan.value_size >= in_bytes(LARGE_SIZE)) + (DELETIONS,) * deletes
+    is_large = plan.value_size >= in_bytes(LARGE_SIZE)
+    is_medium = not is_large and plan.value_size >= in_bytes(MEDIUM_VALUES[-1])
+    return (LARGE_VALUES,) * is_large + (KILOBYTES,) * is_medium + (DELETIONS,) * deletes
 
 
 def expressible(space: SearchSpace) -> tuple[str, ...]:
@@ -26,4 +32,5 @@ def expressible(space: SearchSpace) -> tuple[str, ...]:
 
 def accepted(space: SearchSpace, profile: Profile, workload: str) -> tuple[str, ...]:
     """Returns the traits with which a workload is known to work."""
-    return (LARGE_VALUES,) * (workload in profile.large_values) + (DELETIONS,) * (workload in space.deletions)
+    working = {LARGE_VALUES: profile.large_values, KILOBYTES: profile.size_limits, DELETIONS: space.deletions}
+    return tuple(trait for trait, workloads in working.items() if workload in workloads)

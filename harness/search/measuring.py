@@ -34,6 +34,7 @@ from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.readings import Readings, profile_of
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.search.schedule import (
+    MEDIUM_VALUES,
     PADDED_MAX,
     RATES,
     Conditions,
@@ -380,9 +381,15 @@ class _FirstRuns:
             return
         workloads = [workload for workload in self._workloads if workload in space.large_values]
         large, refused = yield from self._tried_out(workloads, LARGE_VALUES[-1])
+        if not (large or refused):
+            return
+        limits: dict[str, int] = {}
+        for size in MEDIUM_VALUES:
+            working, refused = yield from self._tried_out(refused, size)
+            limits |= dict.fromkeys(working, in_bytes(size))
         padded, _ = yield from self._tried_out(refused, PADDED_MAX)
-        if large or refused:
-            self._profile = self._profile.model_copy(update={"large_values": large, "padded_values": padded})
+        sizes = {"large_values": large, "padded_values": (*limits, *padded), "size_limits": limits}
+        self._profile = self._profile.model_copy(update=sizes)
 
     def _tried_out(
         self, workloads: Sequence[str], size: str

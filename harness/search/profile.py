@@ -118,6 +118,7 @@ class Profile(_Stored):
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
         padded_values: The other workloads, for which values of a few hundred bytes were seen to work.
+        size_limits: For those of them that accept kilobytes too, the largest size in bytes that was seen to work.
         reads_wall_clock: False if no node read its wall clock. Only those of a Python store can show that.
         pending: The steps of the first runs (`measuring.Step`) that a limit or an error has kept from their results.
     """
@@ -144,6 +145,7 @@ class Profile(_Stored):
     load_s: _Seconds | None = None
     large_values: _Names = ()
     padded_values: _Names = ()
+    size_limits: dict[_Name, Annotated[int, Field(gt=0)]] = Field(default={}, max_length=_ITEMS_MAX)
     services: tuple[Service, ...] = Field(default=(), max_length=_ITEMS_MAX)
     commands: _Names = ()
     costs: Costs | None = None
@@ -240,7 +242,9 @@ class Profile(_Stored):
         lines += [self.costs.line()] if self.costs else []
         lines += [f"first runs that are still to come: {', '.join(self.pending)}"] if self.pending else []
         lines += ["most runs begin with the disks of one first start"] * bool(self.reusing_nodes)
-        lines += [f"values of a few hundred bytes work for {name}" for name in self.padded_values]
+        for name in self.padded_values:
+            size = f"{self.size_limits[name]:,}" if name in self.size_limits else "a few hundred"
+            lines.append(f"values of {size} bytes work for {name}")
         return lines + [f"large values work for {name}" for name in self.large_values]
 
     def notes(self) -> list[str]:

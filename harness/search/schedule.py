@@ -220,13 +220,18 @@ SIZES: Sequence[Sequence[str]] = (
 TENS, HUNDREDS, PAGES, MEGABYTES = range(len(SIZES))
 
 PADDED_MAX = SIZES[HUNDREDS][-1]
-"""The size of the trial for a target that has refused large values. A store may require a record to fit in a page."""
+"""The size of the last trial for a target that refuses larger values. A record may have to fit in a page."""
+
+MEDIUM_VALUES = ("70KB", SIZES[PAGES][-1])
+"""The sizes of the trials before that one. Many servers refuse 100 KB, and many buffers end at 64 KiB or at a page."""
 
 
 def accepted_sizes(profile: Profile, workload: str) -> range:
     """Returns the positions in `SIZES` that a workload can have."""
     if workload in profile.large_values:
         return range(len(SIZES))
+    if workload in profile.size_limits:
+        return range(PAGES + 1)
     return range(HUNDREDS + 1 if workload in profile.padded_values else 0)
 
 

@@ -428,7 +428,7 @@ def damaged_majority(subject: Subject, role: str, outcomes: Sequence[tuple[str, 
         losses = (fault("power", targets=[member], **trigger) for member in members)
         steps += [Step(loss, _DOWNTIME_S, DAMAGED_MAJORITY, after_s=pause_s) for loss in losses]
         steps.append(Step(fault("kill", targets=members), _DOWNTIME_S, DAMAGED_MAJORITY, after_s=2 * pause_s))
-    sizes = SIZES[PAGES if subject.profile.large_values else HUNDREDS]
+    sizes = SIZES[PAGES if subject.profile.large_values or subject.profile.size_limits else HUNDREDS]
     load = Load(
         rates=(_MAJORITY_RATE,),
         crowds=0,

@@ -220,12 +220,15 @@ def _aims_at(subject: Subject, schedule: Schedule, essential: Essential) -> bool
 
 
 def _restart_with_traits(essential: Essential) -> _Generated:
-    """All nodes crash together, because one that kept its data in memory would repair the others."""
+    """All nodes crash together, because one that kept its data in memory would repair the others.
+
+    The size of the values is lowered to what the system accepts.
+    """
     load = Load(
         rates=(_RATE_OF_TRAITS,),
         crowds=0,
         symptom=LOST_WRITES,
-        sizes=[load_traits.LARGE_SIZE] if load_traits.LARGE_VALUES in essential.traits else [],
+        sizes=[load_traits.LARGE_SIZE] if set(essential.traits) - {load_traits.DELETIONS} else [],
         churns=True,
         keys_max=_KEYS_OF_TRAITS,
     )

@@ -11,6 +11,7 @@ import pytest
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.judged_run import Keep
 from splitbrain.harness.campaign import profiles as campaign_profiles
+from splitbrain.harness.campaign.essentials.rounds import rounds
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan, PluginSpec
@@ -243,14 +244,18 @@ def test_a_profile_is_measured_again_when_the_services_have_changed(tmp_path: Pa
 
 @pytest.mark.system
 @needs_supervisor
-def test_a_server_that_refuses_large_values_gets_a_few_hundred_bytes(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("limit", "largest"), [(1000, 700), (100_000, 70 * 1024)])
+def test_a_server_that_refuses_large_values_gets_what_it_accepts(tmp_path: Path, limit: int, largest: int) -> None:
     def execute(plans: list[Plan], to: Any) -> list[Any]:
         return [run_and_judge(one, [], tmp_path, Keep.NONE, to).seen for one in plans]
 
     def try_out(plans: list[Plan], to: Any) -> list[Any]:
-        return [None] if plans[0].value_size > 1000 else execute(plans, to)
+        return [None] if plans[0].value_size > limit else execute(plans, to)
 
     offered = described(tmp_path, count=1, command=[sys.executable, str(SERVER), "{address}", "{port}"])
     profile = measure(offered, 1, execute, try_out)
     assert (profile.large_values, profile.padded_values) == ((), ("read-write",))
-    assert 0 < max(plan.value_size for plan in all_plans(offered, profile)) <= 700
+    assert 0 < max(plan.value_size for plan in all_plans(offered, profile)) <= largest
+    first_round = next(rounds(offered, profile.model_copy(update={"pending": ()}), list))
+    restarts = [first.plan for first in first_round.plans if first.intent.schedule == "other-loads"]
+    assert [plan.value_size for plan in restarts] == [largest] * (largest > 700)
