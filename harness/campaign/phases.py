@@ -165,6 +165,7 @@ class _Exploring(Goal):
 
     def __init__(self, target: str, explorer: Explorer, profile: Profile | None, ended: Sequence[Run]) -> None:
         self._target, self._explorer, self._ended = target, explorer, ended
+        self._opening: int | None = None
         explorer.profile = profile or explorer.profile
 
     def begin_first_long_run(self) -> Iterator[Errand]:
@@ -174,8 +175,11 @@ class _Exploring(Goal):
             yield _errand(excursion)
 
     def due(self, running: Sequence[Errand]) -> Iterator[Errand]:
+        own = [run for run in self._ended if system_of(run) == self._target]
+        if self._opening is None:
+            self._opening = len(own)
         if not any(errand.schedule in (EXCUSE, LONG, GAP) for errand in running):
-            yield from map(_errand, self._explorer.due([run for run in self._ended if system_of(run) == self._target]))
+            yield from map(_errand, self._explorer.due(own, self._opening))
 
     def begin(self, errand: Errand) -> None:
         self._explorer.begin(Excursion(errand.plan, errand.schedule, errand.target))

@@ -36,7 +36,7 @@ EXCUSE, LONG, GAP = "excuse", "long", "gap"
 """What the record calls the schedules of these runs."""
 
 _LONG_SHARE, _GAP_SHARE = 1 / 3, 1 / 6
-"""The shares of an invocation's time. The other half is left to the runs that have only claimed faults."""
+"""The shares of the search's time. The other half is left to the runs that have only claimed faults."""
 
 _RUN_S_MIN = 1.0
 """The least time that a run counts for, so that those which end at once do not crowd the record."""
@@ -145,19 +145,21 @@ class Explorer:
         has_had_one = any((run.target, run.schedule) == (self._tour.target, LONG) for run in self._earlier)
         return None if has_had_one else self._long_run(())
 
-    def due(self, ended: Sequence[Run]) -> Iterator[Excursion]:
+    def due(self, ended: Sequence[Run], opening: int = 0) -> Iterator[Excursion]:
         """Yields a long run and the run of a gap, if those have had less than their share. See `begin`.
 
-        `ended` has the database's runs in this invocation.
+        `ended` has the database's runs in this invocation, of which the first `opening` ones preceded the search. Those
+        earn no share, or else the search would have to wait for as long again.
         """
-        runs, total_s = [*self._earlier, *ended], sum(run.wall_s for run in ended)
+        runs, shared = [*self._earlier, *ended], ended[opening:]
+        total_s = sum(run.wall_s for run in shared)
 
         def spent_s(schedule: str) -> float:
-            return sum(max(run.wall_s, _RUN_S_MIN) for run in ended if run.schedule == schedule)
+            return sum(max(run.wall_s, _RUN_S_MIN) for run in shared if run.schedule == schedule)
 
-        # Whoever names faults wants the time spent on them. The isolation table still needs one long run.
+        # Whoever names faults wants the time spent on them.
         long_share = 0 if self._tour.families else _LONG_SHARE
-        if spent_s(LONG) <= long_share * total_s and (excursion := self._long_run(runs)):
+        if spent_s(LONG) < long_share * total_s and (excursion := self._long_run(runs)):
             yield excursion
         if spent_s(GAP) < _GAP_SHARE * total_s and (excursion := self._run_of_gap(runs)):
             yield excursion

@@ -76,7 +76,7 @@ def test_a_level_is_held_to_the_model_of_its_name() -> None:
 
 def test_long_runs_have_many_clients_on_fresh_keys_and_a_third_of_the_time() -> None:
     exploring = explorer("postgresql")
-    [long] = exploring.due([])
+    long = exploring.first_long_run()
     plan = long.plan
     assert (long.schedule, plan.families, plan.concurrency, plan.workload.options["writes_per_key"]) == (
         LONG,
@@ -89,6 +89,11 @@ def test_long_runs_have_many_clients_on_fresh_keys_and_a_third_of_the_time() -> 
         assert any(excursion.schedule == LONG for excursion in due) == is_due
 
 
+def test_the_runs_before_the_search_earn_no_excursions() -> None:
+    assert not list(explorer("nats").due([ran(wall_s=60)], opening=1))
+    assert [one.schedule for one in explorer("nats").due([ran(wall_s=60), ran()], opening=1)] == [LONG, GAP]
+
+
 def test_only_the_first_long_run_of_a_build_precedes_the_essentials() -> None:
     first = explorer("postgresql").first_long_run()
     assert first.schedule == LONG
@@ -96,9 +101,9 @@ def test_only_the_first_long_run_of_a_build_precedes_the_essentials() -> None:
 
 
 def test_a_long_run_grows_only_after_a_cheap_one() -> None:
-    [first] = explorer("postgresql").due([])
+    first = explorer("postgresql").first_long_run()
     for cpu_s, factor in ((3, 2), (30, 1)):
-        [second] = explorer("postgresql", replace(as_run(first), cpu_s=cpu_s)).due([])
+        second = next(explorer("postgresql", replace(as_run(first), cpu_s=cpu_s)).due([ran()]))
         assert second.plan.time == factor * first.plan.time
 
 
