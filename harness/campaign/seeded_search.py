@@ -2,6 +2,7 @@
 """The goal that spends a campaign's seeds on the plans of the chooser."""
 
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from typing import Protocol
 
 from splitbrain.harness.campaign.results import undecided_faults
@@ -35,6 +36,8 @@ class SeededSearch(Goal):
         self._seeds = seeds
         self._ended = ended
         self._replacements_left = _REPLACEMENTS_MAX if may_replace else 0
+        self._taken: dict[Errand, int] = {}
+        """The seed that each run in progress has used up. A plan that replays an earlier run has that run's seed."""
 
     def due(self, running: Sequence[Errand]) -> Iterator[Errand]:
         """After the last seed, a fault with only undecided runs is repeated: a correct system may serve in others."""
@@ -44,14 +47,14 @@ class SeededSearch(Goal):
         if self._seeds.left < 1:
             return
         needed = self._choice.needs(self._seeds.next)
-        if not any(errand.takes_seed and errand.plan.seed < needed for errand in running):
+        if not any(errand.takes_seed and self._taken.get(errand, errand.plan.seed) < needed for errand in running):
             yield Errand(self._choice.plan(self._seeds.next, families), takes_seed=True, may_fill_table=False)
 
     def begin(self, errand: Errand) -> None:
-        self._seeds.take()
+        self._taken[errand] = self._seeds.take()
 
     def end(self, errand: Errand, run: Run, effects: Effects) -> Run:
-        run = self._choice.accounted(run, effects)
+        run = self._choice.accounted(replace(run, seed=self._taken.pop(errand)), effects)
         if run.is_in_vain:
             self._allow_replacement()
         return run

@@ -152,8 +152,9 @@ def _short_run(purpose: Purpose, chosen: Plan, stated: Stated, intent: Intent | 
 
 
 def _as_passed(run: PlannedRun, result: JudgedRun) -> Run:
+    """The run has the seed that it has used up, even if its plan replays an earlier run."""
     without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
-    return summary(run.plan, without_verdicts, Path())
+    return replace(summary(run.plan, without_verdicts, Path()), seed=run.seed)
 
 
 def _has_essentials(standing: CaseStatus) -> bool:

@@ -193,3 +193,15 @@ def test_each_run_is_recorded_with_its_schedule_and_its_experiments(tmp_path: Pa
     assert [run.seed for run in runs] == list(range(1, 13))
     assert all(run.schedule and run.attempt and run.attempt.claims == ("linearizable",) for run in runs)
     assert {finding.failure.cause for finding in findings(runs)} == {"stock", "points"}
+
+
+def test_a_plan_that_replays_an_earlier_run_uses_up_its_own_seed(tmp_path: Path) -> None:
+    class Replaying(Cycle):
+        def plan(self, seed, families=()):
+            return super().plan(0)
+
+    settings = Settings(tmp_path, 1, runs_max=3, pool=lambda _: Scripted())
+    with Recorder(tmp_path, "x") as recorder:
+        with running([], recorder, settings, lambda *_: None) as runner:
+            search(runner, 1, Replaying())
+        assert [run.seed for run in recorder.read().runs] == [1, 2, 3]

@@ -16,6 +16,7 @@ from splitbrain.harness.gate.plans import Purpose
 from splitbrain.harness.gate.scheduler import Settings, status_of
 from splitbrain.harness.gate.series import plan_to_execute, series_of
 from splitbrain.harness.plans.experiment import resolve
+from splitbrain.harness.search.chooser import Chooser
 from tests.harness.gate.observed import observed
 
 TODAY = date(2027, 1, 15)
@@ -320,3 +321,10 @@ def test_a_run_that_another_claim_needs_does_not_stop(play):
     linearizable, [run] = play(seeds=1)
     serves, _ = play(seeds=1, expect="no-crash")
     assert not plan_to_execute(run, [linearizable, serves]).stop_on_violation
+
+
+def test_a_searched_plan_may_replay_an_earlier_run_with_its_seed(play, monkeypatch):
+    fresh = Chooser.plan
+    monkeypatch.setattr(Chooser, "plan", lambda *args: fresh(*args).model_copy(update={"seed": 0}))
+    standing, runs = play(nemeses=["kill"], seeds=3)
+    assert (standing.verdict, {plan.seed for plan in searched(runs)}) == (Verdict.PASS, {0})
