@@ -12,6 +12,7 @@ from importlib import import_module
 import hypothesis
 import pytest
 
+from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.process import collect_rarely
 from tests.support import forking
 from tests.support.tiers import SYSTEM, cluster_of, tier_of
@@ -50,6 +51,16 @@ def _private_stores(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 def _fork_server() -> Iterator[None]:
     with forking.server():
         yield
+
+
+@pytest.fixture(autouse=True)
+def _own_module_path() -> Iterator[None]:
+    """A plan adds its folders to `sys.path`. Later tests must not find the plugins that those folders declare."""
+    before = list(sys.path)
+    yield
+    if sys.path != before:
+        sys.path[:] = before
+        plugins._installed.cache_clear()
 
 
 @pytest.fixture(autouse=True)

@@ -16,10 +16,11 @@ from tests.support import selftest_stores
 
 
 @pytest.fixture(autouse=True)
-def stores(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.syspath_prepend(selftest_stores.install(tmp_path / "site"))
-    plugins._installed.cache_clear()
-    yield
+def stores(tmp_path: Path) -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(selftest_stores.install(tmp_path / "site"))
+        plugins._installed.cache_clear()
+        yield
     plugins._installed.cache_clear()
 
 
