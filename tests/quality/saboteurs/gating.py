@@ -25,6 +25,9 @@ from tests.quality.saboteurs.table import SQL
 _LOAD = {"rate": 80, "keys": 2}
 """Few keys let a load of two seconds read each of them often."""
 
+_LIST_LENGTH_MAX = 300
+"""Two seconds stay below it. A load that goes on for minutes would otherwise read ever longer lists."""
+
 
 @dataclass
 class Gated:
@@ -102,8 +105,11 @@ def _short_load(protocol: str, workload: str, fault: str, seeds: int):
     accepted = set(inspect.signature(plugins.load("workloads", workload)).parameters)
     if protocol in SQL and workload in ("register", "txn"):  # with fixed keys, later writes would hide the lost ones
         accepted.remove("keys")
+    options = {name: value for name, value in _LOAD.items() if name in accepted}
+    if workload == "append":
+        options["writes_per_key"] = _LIST_LENGTH_MAX
     return {
-        "workload": {"name": workload, **{name: value for name, value in _LOAD.items() if name in accepted}},
+        "workload": {"name": workload, **options},
         "script": [{"at": "1s", "lasts": "200ms", fault: {"targets": ["n3"]}}],
         "time": "2s",
         "concurrency": 6,
