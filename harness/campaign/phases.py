@@ -166,6 +166,7 @@ class _Exploring(Goal):
     def __init__(self, target: str, explorer: Explorer, profile: Profile | None, ended: Sequence[Run]) -> None:
         self._target, self._explorer, self._ended = target, explorer, ended
         self._opening: int | None = None
+        """The number of the database's runs before the search. It is known once the search first asks for a run."""
         explorer.profile = profile or explorer.profile
 
     def begin_first_long_run(self) -> Iterator[Errand]:

@@ -223,7 +223,7 @@ PADDED_MAX = SIZES[HUNDREDS][-1]
 """The size of the last trial for a target that refuses larger values. A record may have to fit in a page."""
 
 MEDIUM_VALUES = ("70KB", SIZES[PAGES][-1])
-"""The sizes of the trials before that one. Many servers refuse 100 KB, and many buffers end at 64 KiB or at a page."""
+"""The sizes to try if a target refuses large values. Many limits are 100 KB, and buffers end at 64 KiB or a page."""
 
 
 def accepted_sizes(profile: Profile, workload: str) -> range:
