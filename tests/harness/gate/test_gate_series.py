@@ -1,6 +1,7 @@
 """Which runs a claim gets. The plans are made, but not executed."""
 
 import json
+from dataclasses import replace
 from datetime import date
 from random import Random
 
@@ -27,7 +28,15 @@ FAULTS = ["partition", "kill", "pause"]
 def play(tmp_path):
     """Returns a function that plays a gate whose runs end in a random order. It returns the status and the runs."""
 
-    def played(verdict_of=lambda run: Verdict.PASS, workers=1, previous=None, flags=None, accepted=(), **fields):
+    def played(
+        verdict_of=lambda run: Verdict.PASS,
+        workers=1,
+        previous=None,
+        flags=None,
+        accepted=(),
+        has_outage=lambda run: False,
+        **fields,
+    ):
         file = tmp_path / "claims.yaml"
         file.write_text(json.dumps({"claims": [{"target": "raft", "expect": "linearizable", **fields}]}))
         [case] = load(file, **flags or {})
@@ -45,6 +54,8 @@ def play(tmp_path):
             elif running:
                 started = running.pop(random.randrange(len(running)))
                 judged = Judged("linearizable", False, verdict_of(started.planned), "a reason")
+                if has_outage(started.planned):
+                    judged = replace(judged, verdict=Verdict.INCONCLUSIVE, is_outage=True)
                 applied, seen = tuple(started.planned.plan.families), observed(started.planned)
                 started.series.end(started, JudgedRun(started.planned.seed, (judged,), "", "", 1, 1, 1, applied, seen))
         assert not standing.wants
@@ -328,3 +339,11 @@ def test_a_searched_plan_may_replay_an_earlier_run_with_its_seed(play, monkeypat
     monkeypatch.setattr(Chooser, "plan", lambda *args: fresh(*args).model_copy(update={"seed": 0}))
     standing, runs = play(nemeses=["kill"], seeds=3)
     assert (standing.verdict, {plan.seed for plan in searched(runs)}) == (Verdict.PASS, {0})
+
+
+def test_an_outage_ends_the_essentials(play):
+    _, runs = play(nemeses=["kill", "pause"])
+    assert any(run.purpose is Purpose.ESSENTIAL for run in runs)
+    standing, runs = play(nemeses=["kill", "pause"], has_outage=lambda run: run.purpose is Purpose.WRITTEN)
+    assert standing.verdict is Verdict.INCONCLUSIVE
+    assert not any(run.purpose is Purpose.ESSENTIAL for run in runs)
