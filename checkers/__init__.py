@@ -1,11 +1,10 @@
 """Checkers that judge histories. To check a history from Python, import `History` and `check`:
 
-    >>> from splitbrain.checkers import History, check
+    >>> from splitbrain import History, check
     >>> result = check(History.read("history.edn"), "cas-register")        # doctest: +SKIP
     >>> result.verdict, result.why                                         # doctest: +SKIP
 
-Each module describes the anomalies that its checker finds and the operations that the checker accepts. docs/checkers.md
-describes the algorithms.
+Each module describes the anomalies that its checker finds and the operations that the checker accepts.
 """
 
 from typing import Any

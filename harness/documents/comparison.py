@@ -4,10 +4,10 @@ The figures are computed in parts, and each release has added some, so their typ
 """
 
 from collections.abc import Mapping
-from typing import Literal, NotRequired, TypedDict
+from typing import Annotated, Literal, NotRequired, TypedDict
 
-from splitbrain.harness.basics.json_types import JsonObject, VerdictName
-from splitbrain.harness.documents.run import IsolationReading, RefusedClientsDocument
+from splitbrain.harness.basics.json_types import JsonObject, VerdictName, declared_by
+from splitbrain.harness.documents.run import RefusedClientsDocument
 
 FindingName = Literal["consistent", "consistent_in_plan", "available"]
 StanceName = Literal["CP", "AP", "neither", "outage", "not tested"]
@@ -186,7 +186,7 @@ class RunFigures(Harm, total=False):
     """The strongest model that is neither refuted nor undecided, among those that the workload can check."""
     undecided: str | None
     """The reason why a model above the strongest is undecided."""
-    isolation: IsolationReading | None
+    isolation: Annotated[JsonObject, declared_by("impact.isolation.NamedReading")] | None
     violation: ModelViolation | None
     invariant: InvariantResult | None
     converged: bool | None

@@ -282,8 +282,6 @@ Seen = Literal["no", "writers", "yes"]
 """Whether a phenomenon has occurred. `writers` means that it did only in transactions that write."""
 
 
-type IsolationReading = Annotated[JsonObject, declared_by("impact.isolation.NamedReading")]
-
 SideName = Literal["down", "cut off", "connected"]
 
 

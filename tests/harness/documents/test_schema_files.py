@@ -24,6 +24,10 @@ def test_a_schema_follows_its_draft(file: Path) -> None:
     Draft7Validator.check_schema(json.loads(file.read_text(encoding="utf-8")))
 
 
+def test_no_schema_keeps_a_placeholder_for_a_type_of_another_module() -> None:
+    assert not [file.name for file in SCHEMAS.glob("*.json") if "$declared_by" in file.read_text(encoding="utf-8")]
+
+
 def test_the_docs_command_prints_a_schema() -> None:
     printed = CliRunner().invoke(docs.command, ["schemas/baseline.json"])
     assert printed.output == (SCHEMAS / "baseline.json").read_text(encoding="utf-8")
