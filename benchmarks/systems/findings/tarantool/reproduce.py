@@ -1,21 +1,19 @@
 """Reproduces a Tarantool bug without the simulator: a master crashes when it confirms a transaction from its log.
 
-    python3 reproduce.py [TARANTOOL]
-
 A master and two replicas run on loopback. The replicas are killed, a synchronous write waits for them, and the master
-is killed too. Then all restart. The control has no waiting write. Exits with 1 if a master crashed.
+is killed too. Then all restart. The control has no waiting write.
 """
 
 import re
-import socket
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-HOST = "127.0.0.1"
+from benchmarks.systems.findings.loopback import HOST, free_port
+
+PROGRAM = Path(__file__).parent / "env/usr/bin/tarantool"
 
 PRELUDE = """
 fiber = require('fiber')
@@ -64,13 +62,13 @@ await(function() return box.info.lsn > recovered end)
 
 
 @contextmanager
-def running(program: str, folder: Path, settings: str, script: str = "") -> Iterator[subprocess.Popen[str]]:
+def running(folder: Path, settings: str, script: str = "") -> Iterator[subprocess.Popen[str]]:
     """Starts a member, and waits until it is configured. Ends it with SIGKILL."""
     folder.mkdir(exist_ok=True)
     (folder / "member.lua").write_text(PRELUDE % settings + script)
     with (
         (folder / "log").open("w") as log,
-        subprocess.Popen([program, "member.lua"], cwd=folder, stdout=subprocess.PIPE, stderr=log, text=True) as member,
+        subprocess.Popen([PROGRAM, "member.lua"], cwd=folder, stdout=subprocess.PIPE, stderr=log, text=True) as member,
     ):
         try:
             expect(member, "ready")
@@ -89,13 +87,12 @@ def expect(member: subprocess.Popen[str], line: str) -> None:
         raise RuntimeError(f"a member said {said!r} instead of {line!r}")
 
 
-def crash_after_restart(program: str, folder: Path, has_waiting_write: bool) -> str | None:
+def crash_after_restart(folder: Path, has_waiting_write: bool) -> str | None:
     """Describes the crash of the restarted master, or returns None if it commits a write."""
-    with socket.create_server((HOST, 0)) as listener:
-        address = f"{HOST}:{listener.getsockname()[1]}"
-    as_master = program, folder / "master", f"listen = '{address}'"
+    address = f"{HOST}:{free_port()}"
+    as_master = folder / "master", f"listen = '{address}'"
     as_replica = f"replication = '{address}', read_only = true"
-    first, second = ((program, folder / name, as_replica) for name in ("first", "second"))
+    first, second = ((folder / name, as_replica) for name in ("first", "second"))
 
     with running(*as_master, SCHEMA + WRITE + (WAITING_WRITE if has_waiting_write else "")) as master:
         with running(*first), running(*second):
@@ -116,14 +113,12 @@ def crash_after_restart(program: str, folder: Path, has_waiting_write: bool) -> 
     return f"a segmentation fault in {callee}, called by {caller}"
 
 
-def main(program: str) -> int:
-    crashes = []
+def main() -> None:
     for case, has_waiting_write in (("with a waiting write", True), ("without one", False)):
         with tempfile.TemporaryDirectory() as folder:
-            crashes.append(crash := crash_after_restart(program, Path(folder), has_waiting_write))
+            crash = crash_after_restart(Path(folder), has_waiting_write)
         print(f"killed {case}: the restarted master {f'dies of {crash}' if crash else 'commits a write'}")
-    return int(any(crashes))
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1] if sys.argv[1:] else "tarantool"))
+    main()

@@ -1,9 +1,7 @@
 """Reproduces a Litestream bug without the simulator: it confirms a replication whose rename it has not synced.
 
-    python3 reproduce.py [LITESTREAM]
-
 Needs strace. No power is lost: the script reads Litestream's system calls, and reverts the last rename in a copy of the
-replica if no sync follows it. The control restores the unchanged replica. Exits with 1 if a confirmed row was lost.
+replica if no sync follows it. The control restores the unchanged replica.
 """
 
 import json
@@ -11,38 +9,29 @@ import re
 import shutil
 import sqlite3
 import subprocess
-import sys
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-ROWS = 3
+from benchmarks.systems.findings.loopback import PATIENCE_S, wait_until
 
-PATIENCE_S = 60
-"""The limit of every wait. It only turns a hang into an error."""
+PROGRAM = Path(__file__).parent / "env/bin/litestream"
+
+ROWS = 3
 
 CALLS = "/^rename,fsync,fdatasync,sync,syncfs"
 
 
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited for {PATIENCE_S} s")
-        time.sleep(0.05)
-
-
 @contextmanager
-def replicating(program: str, folder: Path) -> Iterator[None]:
+def replicating(folder: Path) -> Iterator[None]:
     """Runs Litestream under strace, and ends it with SIGKILL. Only `litestream sync` makes it replicate."""
     control, config = folder / "control.sock", folder / "litestream.yml"
     replica = {"path": str(folder / "replica"), "sync-interval": "1h"}
     database = {"path": str(folder / "source.db"), "monitor-interval": "1h", "replica": replica}
     config.write_text(json.dumps({"socket": {"enabled": True, "path": str(control)}, "levels": [], "dbs": [database]}))
     tracer = ["strace", "--daemonize", "--follow-forks", "--decode-fds=path", f"--trace={CALLS}", "--output=calls"]
-    command = [*tracer, program, "replicate", "-config", str(config)]
+    command = [*tracer, str(PROGRAM), "replicate", "-config", str(config)]
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL) as server:
         try:
             wait_until(control.exists)
@@ -55,28 +44,28 @@ def run(*command: str | Path) -> None:
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
 
 
-def replicate_rows(program: str, folder: Path) -> str:
+def replicate_rows(folder: Path) -> str:
     """Inserts rows, and waits for the replication of each. Returns the calls up to the last confirmation."""
     with closing(sqlite3.connect(folder / "source.db", isolation_level=None, timeout=PATIENCE_S)) as database:
         database.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t (value)")
-        with replicating(program, folder):
+        with replicating(folder):
             for value in range(ROWS):
                 database.execute("INSERT INTO t VALUES (?)", (value,))
-                run(program, "sync", "-wait", "-socket", folder / "control.sock", folder / "source.db")
+                run(PROGRAM, "sync", "-wait", "-socket", folder / "control.sock", folder / "source.db")
                 # Litestream makes one snapshot soon after its start, whose syncs must not overlap the last row.
                 wait_until(lambda: any(folder.glob("replica/ltx/9/*.ltx")))
             return (folder / "calls").read_text()
 
 
-def restored_rows(program: str, replica: Path) -> int:
+def restored_rows(replica: Path) -> int:
     file = replica.with_suffix(".db")
-    run(program, "restore", "-o", file, replica.as_uri())
+    run(PROGRAM, "restore", "-o", file, replica.as_uri())
     with closing(sqlite3.connect(file)) as database:
         return len(database.execute("SELECT * FROM t").fetchall())
 
 
-def main(program: str, folder: Path) -> int:
-    calls = replicate_rows(program, folder)
+def main(folder: Path) -> None:
+    calls = replicate_rows(folder)
     replica, copy = folder / "replica", folder / "copy"
     *_, rename = re.finditer(rf'rename.*?"{re.escape(str(replica))}/(.*?)".*?"{re.escape(str(replica))}/(.*?)"', calls)
     old, new = rename.groups()
@@ -87,12 +76,11 @@ def main(program: str, folder: Path) -> int:
     shutil.copytree(replica, copy)
     if not later_syncs:
         (copy / new).rename(copy / old)
-    kept = restored_rows(program, copy)
-    print(f"restored from the unchanged replica: {restored_rows(program, replica)} of {ROWS} confirmed rows")
+    kept = restored_rows(copy)
+    print(f"restored from the unchanged replica: {restored_rows(replica)} of {ROWS} confirmed rows")
     print(f"restored from what a power loss can leave: {kept} of {ROWS} confirmed rows")
-    return int(kept < ROWS)
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as name:
-        sys.exit(main(sys.argv[1] if sys.argv[1:] else "litestream", Path(name).resolve()))
+        main(Path(name).resolve())
