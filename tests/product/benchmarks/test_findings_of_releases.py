@@ -29,7 +29,7 @@ FINDINGS = [
     pytest.param("miniflux", {"lost-update"}, marks=[needs("go", "psql", "curl")], id="miniflux"),
     pytest.param("mosquitto", {"lost-write"}, marks=[needs("micromamba", "strace")], id="mosquitto"),
     pytest.param(
-        "nomad", "failed-restart", marks=[needs("micromamba", "mkfs.ext4"), pytest.mark.privileged], id="nomad"
+        "nomad", {"failed-restart"}, marks=[needs("micromamba", "mkfs.ext4"), pytest.mark.privileged], id="nomad"
     ),
     pytest.param("nutsdb", {"failed-restart"}, marks=[needs("go", "strace")], id="nutsdb"),
     pytest.param("openldap", {"lost"}, marks=[needs("apt-get")], id="openldap"),
