@@ -39,6 +39,7 @@ def verdict_of(system: Path, seed: int) -> str:
     variables = os.environ | {"PYTHONPATH": ".", "SPLITBRAIN_CAUSE_BUDGET": "0"}  # only the verdict matters
     with tempfile.TemporaryDirectory(prefix="splitbrain-recovery-") as work:
         shutil.copytree(system, work, dirs_exist_ok=True)
+        shutil.copy(SYSTEMS / "base.py", work)
         Path(work).chmod(0o755)  # PostgreSQL runs as another user
         done = subprocess.run(
             command, cwd=work, env=variables, capture_output=True, text=True, timeout=RUN_S_MAX, check=False
