@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 SPLITBRAIN = (sys.executable, "-m", "splitbrain")
-MB = 1_000_000
 
 
 class Parser(argparse.ArgumentParser):

@@ -12,7 +12,9 @@ from statistics import median
 
 from benchmarks import task_clock
 from benchmarks.common import SPLITBRAIN, Parser, positive
-from benchmarks.cost import IDLE_TARGET, OTHER, THIS
+
+THIS, OTHER = "this", "other"
+IDLE_TARGET = Path(__file__).parent / "systems" / "idle" / "idle.yaml"
 
 
 def parser() -> Parser:

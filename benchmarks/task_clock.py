@@ -21,10 +21,9 @@ _INHERIT, _EXCLUDE_KERNEL, _EXCLUDE_HYPERVISOR = 1 << 1, 1 << 5, 1 << 6
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    """What a command used and printed. `peak_bytes` is the peak memory of its largest process."""
+    """What a command used and printed."""
 
     cpu_s: float
-    peak_bytes: int
     output: str
 
 
@@ -33,9 +32,8 @@ def measure(words: Sequence[str], folder: Path, variables: Mapping[str, str] | N
     with counting(words, folder, variables or {}, stdout=subprocess.PIPE) as (process, read_cpu_s):
         assert process.stdout
         output = process.stdout.read().decode()
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-        return Measured(read_cpu_s(), usage.ru_maxrss * 1024, output)
+        process.wait()
+        return Measured(read_cpu_s(), output)
 
 
 @contextmanager

@@ -30,8 +30,6 @@ def smoke(command: str, *lines: str, marks: tuple[pytest.MarkDecorator, ...] = (
 SMOKE = [
     smoke("causes", "1 of 1 plans failed; an innocent fault was confirmed in 0"),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
-    smoke("clocks", "run a program # µs untraced # µs traced", marks=(pytest.mark.privileged,)),
-    smoke("comparisons", "dynamo textbook: AP measured: 1 AP", "1 of 1 labels"),
     smoke("compose_files", r"(\d+) of \1 files load and agree with Compose", marks=(needs("docker-compose"),)),
     smoke(
         "conformance",
@@ -39,7 +37,6 @@ SMOKE = [
         "1 of 1 suites repeat",
         marks=(needs("go"), pytest.mark.process),
     ),
-    smoke("cost", r"idle, 4 nodes, 1 h: # s, nodes #%, # calls, pass, # MB"),
     smoke("first_minute", "02-quorum bad 1", "bugs: [01] of 1 found", marks=(needs("go", "cc"),)),
     smoke("fixes", "== 32-till-relay: # CPU s", "unrelated: fail", marks=(needs("patch"),)),
     smoke("interfaces runs", "small run python # s", "small run pytest # s", "small report pages # s"),
@@ -51,7 +48,6 @@ SMOKE = [
         r"primary-cut-off refused: .*; agree",
         marks=(needs("redis-server", "redis-cli"),),
     ),
-    smoke("overload cost", "with a capacity: # ms per request", "backlog #: # s, # MB", marks=(needs("redis-server"),)),
     smoke(
         "races",
         "lock_order test (found # s # runs, .* replays exactly|missed)",
@@ -60,7 +56,6 @@ SMOKE = [
     ),
     smoke("recovery", "relapse fail or inconclusive fail", "slow-warm-up pass pass", "2 of 2 verdicts are as expected"),
     smoke("repeated_runs", "idle run 1 this # s, pass", "idle run 2 this # s, pass"),
-    smoke("report", "5,000 operations: # MB", "generated in # s", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("search", r"local-reads # \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)),
     smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke(
@@ -78,7 +73,6 @@ SMOKE = [
         marks=(needs("redis-server", "redis-cli"),),
     ),
     smoke("simulator", r"[1-9]\d* ok ops", "median #x real time"),
-    smoke("streaming", "60,000 # # # # #", "11,000 append # # # #", "11,000 lock # # # #"),
     smoke(
         "transactions",
         "list-append x32 4,000 # s # s # s # s # MB pass",
@@ -92,9 +86,7 @@ WITH_ADYA = smoke(
 
 
 @pytest.mark.system
-@pytest.mark.long(
-    only=["first_minute", "fixes", "interfaces-gates-searches", "losses", "overload-cost", "races", "scenarios"]
-)
+@pytest.mark.long(only=["first_minute", "fixes", "interfaces-gates-searches", "losses", "races", "scenarios"])
 @pytest.mark.parametrize(("command", "lines"), [*SMOKE, WITH_ADYA])
 def test_a_benchmark_prints_its_figures_at_the_smallest_size(command: str, lines: tuple[str, ...]) -> None:
     name, *arguments = command.split()
