@@ -70,7 +70,7 @@ class LostWrites(JudgesEveryNode):
         return self if LOST_WRITES in workload.expectations else LossBound(self.max, workload)
 
     def _suspector(self, workload: Workload) -> VanishedElements | None:
-        return VanishedElements(self._for_workload(workload)) if workload.name == "set" and not self.max else None
+        return VanishedElements() if workload.name == "set" and not self.max else None
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Counts lost writes. `stats` has `lost`, `acknowledged`, `keys`, `keys_failed` and `keys_undecided`.

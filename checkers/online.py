@@ -6,14 +6,13 @@ reads the whole history, then builds a counterexample and confirms the violation
 checking therefore report the same anomalies.
 """
 
-import time
 from collections.abc import Callable
 from typing import Literal
 
-from splitbrain.checkers.common.core_results import linearizable, refusal
+from splitbrain.checkers.common.core_results import refusal
 from splitbrain.checkers.common.prefixes import PrefixStream
 from splitbrain.harness import native
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker
 from splitbrain.harness.history.history import History
 
 
@@ -43,8 +42,6 @@ class RegisterStream:
         )
         self._prefixes = PrefixStream(checker, None, so_far, Budget(seconds=0.0))
         self._found = False
-        self._refused = False
-        self._seconds = 0.0
 
     @property
     def ops(self) -> int:
@@ -57,14 +54,10 @@ class RegisterStream:
 
     def feed(self, batch: History) -> Anomaly | None:
         """Checks a batch of new events. Returns the run's first violation when it is detected, and otherwise None."""
-        began = time.monotonic()
         try:
             broken = self._core.feed(batch.core)
         except native.MalformedHistory as malformed:
-            self._refused = True
             raise refusal(malformed) from None
-        finally:
-            self._seconds += time.monotonic() - began
         if self._found:
             return None
         anomaly = None if broken is None else self._proved(broken[0])
@@ -72,20 +65,6 @@ class RegisterStream:
             anomaly = self._prefixes.feed(batch)
         self._found = anomaly is not None
         return anomaly
-
-    def finish(self, *, budget: Budget | None = None) -> Result:
-        """Returns the final result. Checks the whole history again unless every key has been proved linearizable."""
-        history = None
-        if not self._refused:
-            began = time.monotonic()
-            keys = self._core.keys()
-            self._seconds += time.monotonic() - began
-            history = self._so_far()
-            is_judged = history.is_answered and not history.problems(limit=1)
-            if keys and is_judged and all(standing == "linearizable" for _, _, standing in keys):
-                ops = {key: ops for key, ops, _ in keys}
-                return linearizable(ops, str(self._checker.model), seconds=self._seconds)
-        return self._checker.check(history or self._so_far(), budget=budget or Budget())
 
     @property
     def remembered(self) -> int:

@@ -94,7 +94,7 @@ class SetFull(CollectionChecker, JudgesEveryNode):
         return PrefixStream(self, KINDS, so_far) if self.linearizable else None
 
     def _suspector(self, workload: Workload) -> VanishedElements | None:
-        return None if self.before_faults else VanishedElements(self)
+        return None if self.before_faults else VanishedElements()
 
     def _losses(self, history: History, budget: Budget) -> Loss:
         return Elements(history, collection("add")).loss()

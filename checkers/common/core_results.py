@@ -1,6 +1,6 @@
 """Conversion of the Rust core's verdicts and errors into results and exceptions."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -19,17 +19,6 @@ UNDECIDED_MAX = 3
 """Maximum number of undecided keys named in a message. `stats` lists up to `ANOMALIES_MAX`."""
 
 UNCONFIRMED = "a violation was found that a second check rejected: this is a defect of splitbrain, please report it"
-
-
-def linearizable(ops: Mapping[str | None, int], model: str, *, seconds: float) -> Result:
-    """Builds a passing result for registers after the Rust core has proved that they are linearizable.
-
-    `ops` holds the number of operations on each key.
-    """
-    keys: list[native.KeyVerdict] = [
-        {"key": key, "ops": count, "method": "zones", "verdict": "linearizable"} for key, count in ops.items()
-    ]
-    return key_result(keys, model, seconds=seconds)
 
 
 def _stats(keys: Sequence[native.KeyVerdict]) -> dict[str, Any]:

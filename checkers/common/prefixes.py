@@ -9,7 +9,7 @@ are left to the final check.
 
 from collections.abc import Callable, Collection
 
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Type
 
@@ -66,9 +66,6 @@ class PrefixStream:
         final = next((one for one in result.anomalies if self._final is None or one.type in self._final), None)
         self._found = final is not None
         return final
-
-    def finish(self, *, budget: Budget | None = None) -> Result:
-        return self._checker.check(self._so_far(), budget=budget or Budget())
 
 
 def _ops(history: History) -> int:

@@ -2,10 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts.checker import SUSPECTED_LOSS, Anomaly, Budget, Checker, Result
+from splitbrain.harness.contracts.checker import SUSPECTED_LOSS, Anomaly
 from splitbrain.harness.history.operation import Operation, Type
 
 if TYPE_CHECKING:
@@ -15,23 +14,18 @@ ABSENCE_S = 5
 """Longer than a restarted replica usually needs to catch up. A wrong suspicion costs one short run."""
 
 
-@dataclass(frozen=True, slots=True)
 class VanishedElements:
     """The suspector of a checker of sets."""
 
-    checker: Checker
-
     def stream(self, so_far: Callable[[], History]) -> _Stream:
-        return _Stream(self.checker, so_far)
+        return _Stream()
 
 
 class _Stream:
     """Suspects a loss if a node has stopped returning an element, and no node returns it for `ABSENCE_S`."""
 
-    def __init__(self, checker: Checker, so_far: Callable[[], History]) -> None:
+    def __init__(self) -> None:
         self.ops = 0
-        self._checker = checker
-        self._so_far = so_far
         self._shown: defaultdict[tuple[object, str | None], set[str]] = defaultdict(set)
         """The elements that each node has returned for each key."""
         self._absent: dict[object, dict[str, Operation]] = {}
@@ -40,9 +34,6 @@ class _Stream:
     def feed(self, batch: History) -> Anomaly | None:
         self.ops += sum(kind == Type.INVOKE for kind in batch.types())
         return next(filter(None, map(self._follow, _latest_reads(batch))), None)
-
-    def finish(self, *, budget: Budget | None = None) -> Result:
-        return self._checker.check(self._so_far(), budget=budget or Budget())
 
     def _follow(self, read: Operation) -> Anomaly | None:
         elements, shown = set(map(str, read.value or ())), self._shown[read.key, read.node]

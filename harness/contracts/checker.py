@@ -114,10 +114,6 @@ class Stream(Protocol):
         """
         ...
 
-    def finish(self, *, budget: Budget | None = None) -> Result:
-        """Returns the result that `check` would give for the complete history, reusing the work done so far."""
-        ...
-
 
 @dataclass(frozen=True, slots=True)
 class Loss:

@@ -201,9 +201,7 @@ def test_what_a_beginning_shows_the_whole_shows(
             seen.append(beginning)
             if told := stream.feed(batch):
                 break
-        seen.append(whole)
         result = make().check(whole, budget=BUDGET)
-        assert stream.finish(budget=BUDGET).verdict is result.verdict
         if told is not None:
             assert result.verdict is Verdict.FAIL, f"seed {seed}: {told} is no violation of the whole"
             early += 1

@@ -8,8 +8,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.errors import HistoryError
-from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.generators import clients, phases, repeat, simulate
 from splitbrain.harness.history.history import History
@@ -72,9 +71,6 @@ class Counting:
         if self.broken_at in self.fed:
             raise HistoryError("broken")
         return Anomaly("late", "too late", (self.at,)) if self.at in [op.index for op in batch] else None
-
-    def finish(self, *, budget: Budget | None = None) -> Result:
-        return Result(Verdict.PASS, "counting")
 
 
 def test_every_event_is_fed_once() -> None:
