@@ -30,7 +30,7 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from random import Random
 from typing import Any, Protocol
 
@@ -44,40 +44,6 @@ from splitbrain.harness.history.events import SPARE_PROCESS, STAND_INS, is_unser
 from splitbrain.harness.history.operation import EffectOf, Operation, Type, effect_by_name
 from splitbrain.harness.interpreter.clients import StandIns
 from splitbrain.harness.interpreter.workers import ClientWorker, Deadlines, Leftovers, NemesisWorker, Perform, Worker
-
-# Counters and errors that the interpreter collects in addition to the history.
-
-
-@dataclass(slots=True)
-class Tally:
-    """Counters and errors for the run's report.
-
-    The fields are kept current, and are valid even if the run ends early.
-    """
-
-    processes: tuple[int, ...] = ()
-    """The last process number of each client thread.
-
-    A later `interpret` call on the same history must start from these numbers.
-    """
-
-    events: list[int] = field(default_factory=lambda: [0, 0, 0, 0])
-    """The number of events of each type, including nemesis events. Indexed by type, as in `events[Type.OK]`."""
-
-    nemesis_errors: list[tuple[Operation, BaseException]] = field(default_factory=list)
-    """The nemesis invocations that raised an exception or timed out, each with its exception."""
-
-    surprises: dict[str, BaseException] = field(default_factory=dict)
-    """The unexpected exceptions from clients.
-
-    Only the first exception is kept for each client class and exception type.
-
-    Exceptions other than `Failed` and `Indeterminate` often indicate a defect in the client.
-    """
-
-    stuck: int = 0
-    """The number of client calls that ignored cancellation and were abandoned at the end of the run."""
-
 
 BURST_MAX = 64
 """The maximum number of operations that the scheduler starts before yielding to the event loop.
@@ -130,7 +96,6 @@ class Scheduler:
         nemesis_timeout_ns: int,
         close_timeout_ns: int,
         on_event: Callable[[Operation], None] | None,
-        tally: Tally,
         latest_ns: Callable[[], int] | None = None,
         stand_ins: StandIns | None = None,
     ) -> None:
@@ -147,7 +112,7 @@ class Scheduler:
         self._stand_in_workers: dict[int, Worker] = {}
         self._busy_stand_ins: set[int] = set()
         self._on_event = on_event
-        self._tally = tally
+        self._surprises: set[str] = set()
         self._bits = tuple(1 << thread for thread in range(len(crew.processes)))
         self._everyone = crew.threads
         self._completed: deque[Operation] = deque()
@@ -170,12 +135,12 @@ class Scheduler:
         for perform in nemeses.values():
             self._workers.append(NemesisWorker(self, len(self._workers), faults, perform))
 
-    async def run(self) -> None:
-        """Runs until the generator is exhausted and every operation is complete. Raises `HarnessError`."""
+    async def run(self) -> tuple[int, ...]:
+        """Runs until the generator is exhausted and every operation is complete. See `interpret`."""
         try:
             await self._drive()
+            return self._ctx.crew.processes[: self._ctx.crew.concurrency]
         finally:
-            self._tally.processes = self._ctx.crew.processes[: self._ctx.crew.concurrency]
             await self._shut_down()
 
     # The loop
@@ -247,7 +212,6 @@ class Scheduler:
         worker.begin(op)
         if self._on_event is not None:
             self._show(op)
-        self._tally.events[_INVOKE] += 1
         self._generator = self._generator.update(ctx, op)
 
     def _turn_away(self, op: Operation) -> None:
@@ -259,7 +223,6 @@ class Scheduler:
         except OSError as error:
             raise RecordingError(f"the history could not be written: {error}") from error
         for event in invocation, invocation._replace(type=op.type, error=op.error, index=index):
-            self._tally.events[event.type] += 1
             if self._on_event is not None:
                 self._show(event)
 
@@ -394,7 +357,6 @@ class Scheduler:
         f, key, _, process, _, _, node, _, _ = op
         event = _new(Operation, (f, key, value, process, type, time, node, error, index))
         self._completed.append(event)
-        self._tally.events[type] += 1
         if self._on_event is not None:
             self._show(event)
         wake = self._wake
@@ -417,13 +379,12 @@ class Scheduler:
     def surprised(self, what: str, error: BaseException) -> None:
         """Logs an unexpected exception from a client, once per exception type."""
         kind = f"{what}: {error.__class__.__name__}"
-        if kind not in self._tally.surprises:
-            self._tally.surprises[kind] = error
+        if kind not in self._surprises:
+            self._surprises.add(kind)
             _log.warning("%s raised %r: such operations count as indeterminate", what, error)
 
     def nemesis_failed(self, op: Operation, error: BaseException) -> None:
-        """Logs an exception that a nemesis raised, and stores the exception for the report."""
-        self._tally.nemesis_errors.append((op, error))
+        """Logs an exception that a nemesis raised."""
         if not (isinstance(error, NodeError) and op.f.startswith("stop-")):  # the verdict reports a failed restart
             _log.warning("%s failed: %s: %s", op.f, type(error).__name__, str(error).partition("\n")[0])
 
@@ -452,7 +413,7 @@ class Scheduler:
             self._retire(worker)
         for deadlines in self._deadlines:
             deadlines.close()
-        self._tally.stuck = await self.leftovers.settle()
+        await self.leftovers.settle()
 
 
 SECOND_NS = 1_000_000_000
@@ -473,13 +434,12 @@ async def interpret(
     close_timeout_ns: int = 5 * SECOND_NS,
     processes: Sequence[int] | None = None,
     on_event: Callable[[Operation], None] | None = None,
-    tally: Tally | None = None,
     latest_ns: Callable[[], int] | None = None,
     findings: Signal | None = None,
     stand_ins: StandIns | None = None,
     servers: Collection[str] = (),
     effect_of: EffectOf = effect_by_name,
-) -> Tally:
+) -> tuple[int, ...]:
     """Executes `generator` until it is exhausted and every operation is complete.
 
     - `nodes`, `concurrency`: client thread i uses `nodes[i % len(nodes)]`. Each process gets its own client from
@@ -491,15 +451,15 @@ async def interpret(
       ...)`.
     - `timeout_ns`, `nemesis_timeout_ns`: the time limits from invocation to completion.
     - `close_timeout_ns`: the time limit for closing one client.
-    - `processes`: the initial process of each client thread. To continue a history, pass the previous
-      `Tally.processes`.
+    - `processes`: the initial process of each client thread. To continue a history, pass the previous result.
     - `on_event`: a callback that receives each recorded event. The callback must return quickly.
-    - `tally`: the counters to update and return. Pass a `Tally` to be able to read the counters after an exception.
     - `latest_ns`: returns the time of the latest event in the history. If given, an operation that has a `time` is
       recorded at that time even if it starts late, but never before the latest event.
     - `findings`: a signal at which a waiting generator is polled again.
     - `stand_ins`: receives the clients' events. The generator may give operations to the processes that it offers.
     - `effect_of`: tells the generator what a client's invocation does to the data.
+
+    Returns the last process number of each client thread.
 
     Raises `HarnessError` if a client returns an invalid completion, the generator violates its protocol, or the history
     cannot be written (`RecordingError`). On every exit, including cancellation, clients are closed and open operations
@@ -508,7 +468,6 @@ async def interpret(
     if concurrency and not nodes:
         raise UsageError("the clients have no node to connect to")
     performers = dict(nemeses or {})
-    tally = tally if tally is not None else Tally()
     scheduler = Scheduler(
         lift(generator),
         crew=replace(Crew.of(concurrency, performers, processes), effect_of=effect_of),
@@ -523,11 +482,9 @@ async def interpret(
         nemesis_timeout_ns=nemesis_timeout_ns,
         close_timeout_ns=close_timeout_ns,
         on_event=on_event,
-        tally=tally,
         latest_ns=latest_ns,
         stand_ins=stand_ins,
     )
     if findings:
         findings.listen(scheduler.wake_up)
-    await scheduler.run()
-    return tally
+    return await scheduler.run()

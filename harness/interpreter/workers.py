@@ -83,8 +83,8 @@ class Leftovers:
         if not task.cancelled() and (error := task.exception()) is not None:
             self._surprised(task.get_name(), error)
 
-    async def settle(self) -> int:
-        """Waits a limited time for all tasks to finish, and returns the number of tasks that were abandoned."""
+    async def settle(self) -> None:
+        """Waits a limited time for all tasks to finish, and abandons the others."""
         end = self._loop.time() + 2 * self._close_timeout_s + 1  # time for a call to end and its client to close
         try:
             while self._tasks and (left_s := end - self._loop.time()) > 0:
@@ -92,7 +92,6 @@ class Leftovers:
         finally:
             for task in self._tasks:
                 _disown(task)
-        return len(self._tasks)
 
 
 def _disown(task: asyncio.Task[None]) -> None:

@@ -64,7 +64,7 @@ class Clients:
     ) -> None:
         """Executes a generator to its end, and closes its clients."""
         first = (self._unused_process // concurrency + 1) * concurrency
-        tally = await interpret(
+        processes = await interpret(
             operations,
             recorder=self._recorder or Recorder(),
             nodes=nodes,
@@ -79,7 +79,7 @@ class Clients:
             findings=wake_up,
             effect_of=effects_of(self._experiment.workload),
         )
-        self._unused_process = max(tally.processes)
+        self._unused_process = max(processes)
 
     @asynccontextmanager
     async def session(self, on_event: OnEvent | None = None) -> AsyncIterator[Ask]:

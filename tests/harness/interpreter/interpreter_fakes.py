@@ -12,7 +12,7 @@ from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.generators import Liftable
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Operation, Type
-from splitbrain.harness.interpreter.scheduler import Tally, interpret
+from splitbrain.harness.interpreter.scheduler import interpret
 from splitbrain.harness.native import Recorder
 
 MS = 1_000_000
@@ -79,7 +79,7 @@ class Stage:
         self.timeout_ms = timeout_ms
         self.notebook = Notebook()
         self.log: list[str] = []
-        self.tally = Tally()
+        self.processes: tuple[int, ...] = ()
 
     @property
     def events(self) -> list[Operation]:
@@ -99,7 +99,7 @@ class Stage:
     def clients(self, invoke: Callable[[Fake, Operation], Awaitable[Operation]]) -> Callable[[str], Fake]:
         return lambda node: Fake(node, invoke, self.log)
 
-    async def interpret(self, generator: Liftable, invoke: Any = None, **options: Any) -> Tally:
+    async def interpret(self, generator: Liftable, invoke: Any = None, **options: Any) -> None:
         """`interpret` with this stage's journal, and clients that call `invoke` unless others are given."""
         options.setdefault("clients", self.clients(invoke or succeed))
         options.setdefault("recorder", self.notebook)
@@ -109,7 +109,7 @@ class Stage:
         options.setdefault("close_timeout_ns", 60_000 * MS)
         options.setdefault("now", time.monotonic_ns)
         options.setdefault("random", Random(7))
-        return await interpret(generator, tally=self.tally, **options)
+        self.processes = await interpret(generator, **options)
 
 
 async def succeed(client: Fake, op: Operation) -> Operation:
@@ -148,5 +148,3 @@ def check(stage: Stage) -> None:
     assert stage.opened() == stage.closed(), stage.log
     history = History(stage.notebook.recorder.history())
     assert history.problems() == [] and list(history) == stage.events
-    counted = [sum(event.type is type for event in stage.events) for type in Type]
-    assert stage.tally.events == counted

@@ -52,7 +52,6 @@ def test_an_operation_is_journalled_before_it_is_sent_and_after_it_returns() -> 
     asyncio.run(stage.interpret([READ, READ], invoke, concurrency=1))
     assert seen == [1, 3]
     assert [event.index for event in stage.events] == [0, 1, 2, 3]
-    assert stage.tally.events == [2, 2, 0, 0]
 
 
 @pytest.mark.system
@@ -136,7 +135,7 @@ def test_failed_is_fail_and_keeps_process_and_client() -> None:
     stage = play([READ] * 2, invoke, concurrency=1)
     assert stage.summary == [(0, "invoke", "read"), (0, "fail", "read")] * 2
     assert stage.events[1].error == {"current": 3} and stage.events[1].value == 5
-    assert stage.opened() == 1 and stage.tally.surprises == {}
+    assert stage.opened() == 1
 
 
 def test_indeterminate_is_info_and_brings_a_new_process_and_a_new_client() -> None:
@@ -150,7 +149,7 @@ def test_indeterminate_is_info_and_brings_a_new_process_and_a_new_client() -> No
         (7, "gone", "n2"),
     ]
     assert stage.log.count("open n2") == stage.log.count("close n2") == 3
-    assert stage.tally.processes == (0, 10, 2)
+    assert stage.processes == (0, 10, 2)
 
 
 def test_a_client_may_also_return_its_operation_as_failed_or_unknown() -> None:
@@ -172,7 +171,6 @@ def test_any_other_exception_is_info_and_told_once(caplog: pytest.LogCaptureFixt
     assert [event.error for event in only(stage.events, Type.INFO)] == [
         {"type": "exception", "class": "ConnectionResetError", "message": "by peer"}
     ] * 3
-    assert list(stage.tally.surprises) == ["client Fake: ConnectionResetError"]
     assert len([record for record in caplog.records if "by peer" in record.message]) == 1
 
 
@@ -288,10 +286,10 @@ def test_nemeses_run_beside_one_another_and_beside_the_load() -> None:
     assert (
         faults[-1].f == "start-slow" and faults[-1].value == {"fault": 1, "slow": True} and faults[-1].type is Type.INFO
     )
-    assert stage.tally.processes == (0, 1, 2)
+    assert stage.processes == (0, 1, 2)
 
 
-def test_a_nemesis_that_raises_is_told_in_the_history_and_the_tally() -> None:
+def test_a_nemesis_that_raises_is_told_in_the_history() -> None:
     async def broken(op: Operation) -> Any:
         raise OSError("no such node")
 
@@ -299,7 +297,6 @@ def test_a_nemesis_that_raises_is_told_in_the_history_and_the_tally() -> None:
     assert [(e.process, e.value, e.error) for e in only(stage.events, Type.INFO)] == [
         (-1, {"fault": 1}, {"type": "exception", "class": "OSError", "message": "no such node"})
     ] * 2
-    assert [(op.f, str(error)) for op, error in stage.tally.nemesis_errors] == [("start", "no such node")] * 2
 
 
 def test_a_next_interpretation_goes_on_where_the_last_one_ended() -> None:
@@ -308,8 +305,8 @@ def test_a_next_interpretation_goes_on_where_the_last_one_ended() -> None:
 
     async def both() -> Stage:
         stage = Stage()
-        load = await stage.interpret(each_thread(READ), crash)
-        await stage.interpret(each_thread(READ), succeed, processes=load.processes)
+        await stage.interpret(each_thread(READ), crash)
+        await stage.interpret(each_thread(READ), succeed, processes=stage.processes)
         return stage
 
     assert sorted({event.process for event in asyncio.run(both()).events if event.process is not None}) == list(

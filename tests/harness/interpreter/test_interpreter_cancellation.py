@@ -6,7 +6,7 @@ import threading
 from collections.abc import Awaitable, Callable
 
 import pytest
-from interpreter_fakes import Fake, Stage, check, nap
+from interpreter_fakes import Fake, Stage, check
 
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.generators import any, clients, nemesis, repeat
@@ -67,18 +67,6 @@ def test_cancellation_closes_all_clients_and_completes_what_is_open() -> None:
         return stage
 
     consistent(in_virtual_time(main))
-
-
-def test_the_tally_is_filled_also_when_the_run_is_cancelled() -> None:
-    async def main() -> Stage:
-        stage = Stage()
-        with pytest.raises(TimeoutError):
-            await asyncio.wait_for(stage.interpret(repeat(READ), nap, now=now), 0.05)
-        return stage
-
-    stage = in_virtual_time(main)
-    assert stage.tally.events[Type.OK] > 3 and len(stage.tally.processes) == 3
-    assert sum(stage.tally.events) == len(stage.events)
 
 
 @pytest.mark.system

@@ -83,7 +83,6 @@ def test_a_missed_deadline_is_info_and_the_thread_goes_on_at_once() -> None:
     stage = simulate(each_thread([READ] * 3), hang, timeout_ns=100 * MS, concurrency=3)
     assert sorted(infos(stage), key=lambda info: info[0] or 0) == [(process, TIMEOUT) for process in range(9)]
     assert 300 * MS <= stage.events[-1].time < 301 * MS
-    assert stage.tally.stuck == 0
     assert stage.opened() == stage.closed() == 9
 
 
@@ -115,7 +114,6 @@ def test_a_client_that_never_ends_is_left_behind_and_hangs_neither_the_run_nor_t
     # Closing a loop waits for all the tasks it knows.
     run_stepped(stage.interpret([READ], stone, concurrency=1, **STEPPED))
     assert infos(stage) == [(0, TIMEOUT)]
-    assert stage.tally.stuck == 1
 
 
 @pytest.mark.system
@@ -168,7 +166,7 @@ def test_a_close_that_hangs_or_raises_holds_up_nothing(caplog: pytest.LogCapture
     stage = Stage(timeout_ms=100)
     simulate(each_thread([READ] * 3), stage=stage, clients=lambda node: Sticky(node, crash, stage.log))
     assert stage.opened() == stage.closed() == 9
-    assert list(stage.tally.surprises) == ["close of client Sticky: OSError"] and "already gone" in caplog.text
+    assert caplog.text.count("already gone") == 1
 
 
 def test_a_nemesis_has_a_deadline_of_its_own() -> None:
@@ -190,7 +188,6 @@ def test_a_nemesis_has_a_deadline_of_its_own() -> None:
         (-1, "cut", {"type": "timeout", "after_ms": 300.0}),
         (-1, "cut", {"type": "timeout", "after_ms": 300.0}),
     ]
-    assert [error.__class__ for _, error in stage.tally.nemesis_errors] == [TimeoutError, TimeoutError]
 
 
 # Blocking clients

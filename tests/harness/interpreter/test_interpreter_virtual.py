@@ -72,7 +72,7 @@ def test_equal_seeds_give_equal_histories() -> None:
     first, second = eventful(), eventful()
     assert first.events == second.events
     assert first.log == second.log
-    assert len(first.events) > 5_000 and len(first.tally.surprises) == 1
+    assert len(first.events) > 5_000
     assert sum(event.error["type"] == "timeout" for event in first.events if event.error) > 100
 
 
@@ -115,7 +115,7 @@ def test_a_deadline_is_exact() -> None:
 @pytest.mark.system
 def test_the_rate_is_kept_to_the_operation() -> None:
     stage = simulate(time_limit(10, delay(1 / 200, repeat(READ))))
-    assert stage.tally.events[Type.OK] == 2_000
+    assert sum(event.type is Type.OK for event in stage.events) == 2_000
 
 
 def test_a_blocking_client_cannot_live_in_virtual_time() -> None:
