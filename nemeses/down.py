@@ -28,9 +28,9 @@ def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> No
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
 
 
-def held(cluster: Cluster, *, but: str = "") -> set[str]:
-    """Returns the nodes that active faults keep down. `but` is the ID of a fault to ignore."""
-    return {node for fault, nodes in held_nodes(cluster).items() if fault != but for node in nodes}
+def held(cluster: Cluster) -> set[str]:
+    """Returns the nodes that active faults keep down."""
+    return {node for nodes in held_nodes(cluster).values() for node in nodes}
 
 
 async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:

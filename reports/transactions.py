@@ -2,7 +2,7 @@
 
 import json
 
-from splitbrain.harness.history.operation import Operation
+from splitbrain.harness.history.operation import Operation, are_steps
 from splitbrain.reports.text import show
 
 LINES_MAX = 6
@@ -13,13 +13,7 @@ _VERBS = {"r": "read", "w": "write"}
 
 def is_transaction(op: Operation) -> bool:
     """Returns whether an operation is a `txn` whose value is a list of `[function, key, value]` steps."""
-    steps = op.value
-    return (
-        op.f == "txn"
-        and isinstance(steps, list | tuple)
-        and bool(steps)
-        and all(isinstance(one, list | tuple) and len(one) == 3 and isinstance(one[0], str) for one in steps)
-    )
+    return op.f == "txn" and are_steps(op.value) and bool(op.value)
 
 
 def lines(op: Operation) -> list[str]:

@@ -61,7 +61,6 @@ class Measure:
     def __init__(self, experiment: Experiment, history: History, facts: Facts | None = None) -> None:
         """`facts` are those that the run has already computed from this history."""
         self._experiment = experiment
-        self._history = history
         self.facts = facts or Facts(Checks(history, experiment.workload, experiment.budget), has_waited=True)
         self.unstalled = WithoutStalls(history)
         self._checks = {history: self.facts.checks}

@@ -234,10 +234,6 @@ class AimsAtRequests(Protocol):
         """Returns the hit of an order for a single hit, or None if no request has matched so far."""
         ...
 
-    async def withdraw(self, name: str) -> Hit | None:
-        """Removes an order for a single hit, and releases its hit. Returns None if no request matched."""
-        ...
-
 
 def description_of_hit(behaviour: str) -> FaultDescription:
     """Returns the description with which a hit is recorded."""

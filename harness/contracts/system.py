@@ -136,8 +136,7 @@ class Exit:
     """A record that a node's program exited without being stopped by splitbrain.
 
     `status` is as in `Finished`, or None if it is unknown. `log` holds up to 32 KiB from the end of the program's
-    log. `at_ns` is the time on the cluster's clock at which the exit was noticed. `SystemNode.expects` tells whether
-    the exit is a crash.
+    log. `at_ns` is the time on the cluster's clock at which the exit was noticed.
     """
 
     node: str
@@ -323,10 +322,6 @@ class SystemNode:
     def finishes(self, status: int | None) -> bool:
         """Returns whether exiting with `status` means that the node has finished normally."""
         return status == 0 and (self.one_shot or self.may_finish)
-
-    def expects(self, status: int | None) -> bool:
-        """Returns whether an exit with `status` is expected. Expected exits are normal or lead to a restart."""
-        return self.finishes(status) or self.restart.follows(status)
 
 
 @dataclass(frozen=True, slots=True)

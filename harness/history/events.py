@@ -158,9 +158,6 @@ class Property:
         location = self.location or other.location
         return replace(self, location=location, hit=self.hit or other.hit, violated=self.violated or other.violated)
 
-    def to_json(self) -> dict[str, str]:
-        return {"kind": self.kind, "message": self.message, "location": self.location}
-
     def __str__(self) -> str:
         return f"{self.kind} {self.message!r}" + (f" at {self.location}" if self.location else "")
 

@@ -81,12 +81,8 @@ class Archive:
             )
         return [_checked(digest) for digest in digests]
 
-    def unpack(self, root: Path) -> None:
-        """Unpacks the image into an empty directory, and verifies the digest of each layer."""
-        self.apply(Tree(root), range(len(self.layers)))
-
-    def apply(self, tree: Tree, places: Iterable[int], temporary: Path | None = None) -> None:
-        """Applies and verifies some layers, given by their places, and then finishes `tree`. `temporary` is ignored."""
+    def apply(self, tree: Tree, places: Iterable[int]) -> None:
+        """Applies and verifies some layers, given by their places, and then finishes `tree`."""
         digests = self.digests
         for place in places:
             step = f"unpacking layer {place + 1} of {len(digests)} of {self.label}"

@@ -87,10 +87,6 @@ class Control(Strict):
     passed: int = Field(ge=1)
     unanswered: int = Field(0, ge=0)
 
-    @property
-    def runs(self) -> int:
-        return self.passed + self.unanswered
-
 
 class PublishedBug(Strict):
     """A published bug.

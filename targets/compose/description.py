@@ -126,10 +126,10 @@ def describe(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     )
 
 
-def declared_ports_by_role(file: Path, options: Mapping[str, Any] | None = None) -> dict[str, list[int]]:
+def declared_ports_by_role(file: Path, options: Mapping[str, Any]) -> dict[str, list[int]]:
     """Returns the declared ports of each role. A port range is represented by its first port. Raises `PlanError`."""
     roles: dict[str, list[int]] = {}
-    for name, service in read_settings(file, options or {})[0].content.services.items():
+    for name, service in read_settings(file, options)[0].content.services.items():
         for node in nodes_of(name, service):
             roles.setdefault(role_of(node), []).extend(first for first, _ in (*service.ports, *service.expose))
     return roles

@@ -211,8 +211,8 @@ def field_error(document: Document, location: Location, message: str) -> PlanErr
     return document.error(f"{'.'.join(map(str, location))}: {message}", location)
 
 
-def check_references(document: Document, content: ComposeFile, *, join_networks: bool = False) -> None:
-    """Raises `PlanError` if a service refers to something that does not exist. `join_networks` has no effect."""
+def check_references(document: Document, content: ComposeFile) -> None:
+    """Raises `PlanError` if a service refers to something that does not exist."""
     for name, service in content.services.items():
         if not NAME.fullmatch(name):
             raise field_error(

@@ -98,13 +98,6 @@ class Compose(Described):
         return variables.read_env_file(file, os.environ.get)
 
     @staticmethod
-    def outline(file: Path) -> dict[str, list[int]]:
-        """Returns the ports of each role in a compose file, without fetching any image. Raises `PlanError`."""
-        from splitbrain.targets.compose import description
-
-        return description.declared_ports_by_role(file)
-
-    @staticmethod
     def starter(file: Path, folder: Path, *, finds_tests: bool) -> Starter:
         """Returns the first settings for a test of a compose file, to be written to `folder`. Raises `PlanError`."""
         from splitbrain.targets.compose import starter, variables

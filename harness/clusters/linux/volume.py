@@ -61,12 +61,6 @@ class Volume:
         self._loop = -1
         self._freezer: subprocess.Popen[bytes] | None = None
 
-    @property
-    def durable(self) -> bool:
-        """Returns whether the file system is on a block device. Power losses and read-only faults need such a
-        device."""
-        return self._image is not None
-
     def make(self) -> None:
         """Creates the file system and mounts it on the data directory, preserving the data directory's owner and
         mode."""

@@ -64,11 +64,6 @@ class Aiming:
         self._collect_hits()
         return next((hit for hit in self._known_hits if hit.order == name), None)
 
-    async def withdraw(self, name: str) -> Hit | None:
-        await self.disarm([name])
-        hit = await self.hit_of(name)
-        return await self.release(hit.key, resume=True) if hit else None
-
     def _collect_hits(self) -> None:
         self._known_notices = self._control.subscription.hit_notices
         self._known_hits = [_hit(fields) for fields in self._control.ask("sweep-hits")]

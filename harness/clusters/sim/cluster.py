@@ -119,7 +119,7 @@ class SimCluster(Cluster):
         self.limits = SimulatedLimits(self._cpus.set_rates)
         self.disks = SimDisks(self._machines)
         self.processes = SimProcesses(self._machines, self.disks.allowed_failure)
-        self.clocks = SimClocks({name: machine.clock for name, machine in self._machines.items()}, self._loop)
+        self.clocks = SimClocks({name: machine.clock for name, machine in self._machines.items()})
 
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:

@@ -153,7 +153,6 @@ class SimDisk:
         self._stamp = 0
         self._waiting: list[tuple[str, _SyncPoint, asyncio.Future[None]]] = []
         self._kept: dict[tuple[str, int], bytes] = {}
-        self.syncs = 0
         self.impairment: Impairment | None = None
 
     # Called by the node, through `MountedDisk`
@@ -240,7 +239,6 @@ class SimDisk:
             if not future.done():
                 future.set_exception(_error(self.impairment.error or "EROFS", name))
             return
-        self.syncs += 1
         self._commit(goal.stamp)
         file.write_back(goal.changes)
         file.ever_synced = True

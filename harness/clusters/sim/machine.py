@@ -460,9 +460,8 @@ class SimClock:
 class SimClocks(Clocks):
     """The capability to skew the nodes' wall clocks in the Python simulator, or to make them drift."""
 
-    def __init__(self, clocks: Mapping[str, SimClock], loop: SimLoop) -> None:
+    def __init__(self, clocks: Mapping[str, SimClock]) -> None:
         self._clocks = clocks
-        self._loop = loop
 
     async def skew(self, node: str, offset_ms: float) -> Evidence:
         self._clock(node).set(round(offset_ms * MS_NS))

@@ -107,5 +107,5 @@ def test_every_finding_is_linked_and_has_a_valid_plan() -> None:
 
 def test_a_bug_may_record_its_control_runs(tmp_path: Path) -> None:
     controlled = published.load_bug(str(written(tmp_path, BUG + "control: {passed: 18, unanswered: 12}\n")))
-    assert controlled.control and (controlled.control.passed, controlled.control.runs) == (18, 30)
+    assert controlled.control and (controlled.control.passed, controlled.control.unanswered) == (18, 12)
     assert "| its users, 2020 |\n" in published.bugs_page([controlled])

@@ -52,7 +52,6 @@ class Description:
     def __init__(self, document: Any, source: str) -> None:
         _check(document, source)
         self.document: dict[str, Any] = document
-        self.source = source
         self._resolver = Resolver(document)
         self.paths: dict[str, dict[str, Operation]] = {
             path: self._operations(path, self._resolver.followed(item))
@@ -62,10 +61,6 @@ class Description:
         """The operations by path and method."""
         if not any(self.paths.values()):
             raise PlanError("the description has no operations in `paths`", file=source)
-
-    @property
-    def title(self) -> str:
-        return str(mapping(self.document.get("info")).get("title", ""))
 
     @property
     def writing_operations(self) -> int:
