@@ -446,6 +446,13 @@ def log_tail(path: Path, lines: int = TAIL_BYTES) -> str:
         return ""
 
 
+def with_log(sentence: str, tail: str) -> str:
+    """Returns the message followed by the last log lines of a node."""
+    # Logs are untrusted, so terminal control characters are replaced.
+    tail = "".join(char if char.isprintable() or char in "\n\t" else "?" for char in tail)
+    return f"{sentence}; the last lines of its log:\n{tail}" if tail else f"{sentence}; its log is empty"
+
+
 def take_output(path: Path, log: str | None, size: int = TAIL_BYTES) -> str:
     """Returns the last `size` bytes of a command's output file, and deletes the file.
 

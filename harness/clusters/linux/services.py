@@ -23,6 +23,7 @@ from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.commands import to_its_end
 from splitbrain.harness.clusters.linux.limits import CgroupLimits
 from splitbrain.harness.clusters.linux.node import ServiceNode, TrackedNode
+from splitbrain.harness.clusters.linux.node_output import with_log
 from splitbrain.harness.contracts.cluster import Processes
 from splitbrain.harness.contracts.system import Daemon
 from splitbrain.harness.history.faults import Evidence, Status
@@ -257,12 +258,12 @@ class Services(Processes):
             if self._closing():
                 raise NodeError(f"{node.name}: startup was abandoned because the cluster is being removed")
             if not all(map(procfs.is_alive, launched)):
-                raise NodeError(_with_log(f"{node.name} crashed at start", node))
+                raise NodeError(with_log(f"{node.name} crashed at start", node.log_tail()))
             if node.answers():
                 return
             if time.monotonic() >= began + limit_s:
                 raise NodeError(
-                    _with_log(f"{node.name} does not respond on port {node.port} after {limit_s:g} s", node)
+                    with_log(f"{node.name} does not respond on port {node.port} after {limit_s:g} s", node.log_tail())
                 )
             time.sleep(POLL_S)
 
@@ -312,12 +313,6 @@ def _still_alive(seen: procfs.Process) -> bool:
     """Returns whether a process is still alive. A new process that has reused the pid does not count."""
     now = _process(seen.pid)
     return now is not None and now.start_ticks == seen.start_ticks and now.state not in procfs.DEAD_STATES
-
-
-def _with_log(sentence: str, node: ServiceNode) -> str:
-    # The log is untrusted, so replace characters that could control the terminal.
-    tail = "".join(char if char.isprintable() or char in "\n\t" else "?" for char in node.log_tail())
-    return f"{sentence}; the last lines of its log:\n{tail}" if tail else f"{sentence}; its log is empty"
 
 
 # Starts and stops client programs. The calling process must be in a network namespace from which the nodes are

@@ -289,7 +289,7 @@ class Processes(contracts.Processes):
             state = {"state": self.states()[node.name]}
             return Evidence(Status.INDETERMINATE, state, f"{allowed}, and it does not start: {why}")
         if why:
-            raise NodeError(with_log(f"{node.name} {why}", node))
+            raise NodeError(node_output.with_log(f"{node.name} {why}", node.log_tail()))
         took_ms = (asyncio.get_running_loop().time() - began_s) * 1000
         measured = {"start_ms": round(took_ms, 3)}
         has_ports = any(daemon.port is not None for daemon in node.daemons)
@@ -372,13 +372,6 @@ async def _listens(node: Node) -> bool:
         except TimeoutError:
             continue
     return True
-
-
-def with_log(sentence: str, node: Node) -> str:
-    """Returns the message followed by the last log lines of the node's programs."""
-    # Logs are untrusted, so terminal control characters are replaced.
-    tail = "".join(char if char.isprintable() or char in "\n\t" else "?" for char in node.log_tail())
-    return f"{sentence}; the last lines of its log:\n{tail}" if tail else f"{sentence}; its log is empty"
 
 
 # Runs one-off commands on simulated nodes, alongside the nodes' programs.
