@@ -41,10 +41,6 @@ class Clue:
     def label(self) -> str:
         return f"{self.noun} {self.id}".lstrip()
 
-    @property
-    def pattern(self) -> re.Pattern[str]:
-        return token_pattern(self.id)
-
 
 def clues_of(anomaly: Anomaly) -> list[Clue]:
     """Returns the possible IDs, the most likely first."""

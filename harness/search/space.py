@@ -68,34 +68,30 @@ class Bounds:
 class SearchSpace:
     """The search space of one target.
 
-    `promised` maps each workload to the sets of fault families that its claims cover. `regimes` has the same sets as
-    sorted tuples, without the families that cannot be used. `trials` are the target's default tests. `missing` gives
-    the reason why each unusable family was left out. `loads` maps each workload to candidate options, and
-    `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any.
-    `variants` are other options of the target, under which the same claims hold. `cluster` is the class of the
-    cluster. `system` has the nodes and their roles, if the number of
-    nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
-    must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
-    is possible with a number of nodes, and `refusal` gives the reason if it is not. `admits` tells whether the
-    caller has left open what a fault's options choose. `has_capacity` and `of_overload` say what the plans must leave
-    to the search for a tipping point: the target's capacity, and its claims about a share. `has_programs` is false
-    if the nodes are Python objects, and `has_promotion` is true if the target can promote a standby. `racing` maps a
-    workload to the options with which its requests race most.
-    `deletions` has the workloads whose clients can delete keys. `is_database` is true for a bundled real database, and
-    for a target whose client is a protocol. `may_reuse_disks` is true if the target leaves that to a trial.
-    `has_stated_claims` is true if the user has written the claims, instead of leaving them to the target.
+    `regimes` maps each workload to the sets of fault families that its claims cover, as sorted tuples and without the
+    families that cannot be used. `trials` are the target's default tests. `missing` gives the reason why each unusable
+    family was left out. `loads` maps each workload to candidate options, and `revealing` to the options that it
+    recommends. `recovery_s` is the target's declared recovery time, if any. `variants` are other options of the target,
+    under which the same claims hold. `cluster` is the class of the cluster. `system` has the nodes and their roles, if
+    the number of nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the
+    claims that must hold. `can_inject` tells whether a fault is possible with a number of nodes, and `refusal` gives
+    the reason if it is not. `admits` tells whether the caller has left open what a fault's options choose.
+    `has_capacity` and `of_overload` say what the plans must leave to the search for a tipping point: the target's
+    capacity, and its claims about a share. `has_programs` is false if the nodes are Python objects, and `has_promotion`
+    is true if the target can promote a standby. `racing` maps a workload to the options with which its requests race
+    most. `deletions` has the workloads whose clients can delete keys. `is_database` is true for a bundled real
+    database, and for a target whose client is a protocol. `may_reuse_disks` is true if the target leaves that to a
+    trial. `has_stated_claims` is true if the user has written the claims, instead of leaving them to the target.
     """
 
     target: PluginSpec
     bounds: Bounds
     regimes: Mapping[str, Sequence[tuple[str, ...]]]
-    promised: Mapping[str, Sequence[frozenset[str]]]
     trials: Sequence[Trial]
     missing: Mapping[str, str]
     loads: Mapping[str, Sequence[JsonObject]] = field(default_factory=dict)
     recovery_s: float | None = None
     revealing: Mapping[str, Sequence[JsonObject]] = field(default_factory=dict)
-    timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
     variants: Sequence[JsonObject] = ()
     cluster: type[Cluster] | None = None
     system: System | None = None
@@ -198,17 +194,12 @@ def menu(
         asked,
         bounds,
         regimes,
-        promised,
         trials,
         missing,
         loads={workload: loads(target, workload) for workload in regimes},
         recovery_s=target.recovery_s or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
         racing={workload: racing(target, workload) for workload in regimes},
-        timed={
-            name: [covered_families(one.nemeses, named or ()) for one in claims[name] if is_timed(one)]
-            for name in regimes
-        },
         variants=[one for one in target.variants if _keeps_claims(own_offer, asked, one)],
         cluster=cluster_type,
         system=system,

@@ -211,10 +211,6 @@ class DiskCall:
     def is_on_directory(self) -> bool:
         return self.file.endswith("/")
 
-    def concerns(self, file: str) -> bool:
-        """Returns whether the call is on a file, or on a directory that contains it."""
-        return file == self.file or (self.is_on_directory and file.startswith(self.file))
-
 
 class DiskCalls(NamedTuple):
     """All calls from `start_ns` until `end_ns`, in order, and the `values` that were looked for in their bytes."""

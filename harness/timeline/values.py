@@ -75,9 +75,8 @@ class Occurrence(NamedTuple):
 class ValueSearch:
     """A search for some values. With a `payload_size`, only complete payloads of that size are found."""
 
-    def __init__(self, sought: Iterable[Sought], payload_size: int = 0, loosest: Form = Form.BARE) -> None:
+    def __init__(self, sought: Iterable[Sought], payload_size: int = 0) -> None:
         self._finders = [_Finder(value, payload_size) for value in {value.name: value for value in sought}.values()]
-        self._loosest = loosest
         self._refuted: set[tuple[str, Form]] = set()
         self._found: defaultdict[Form, dict[str, int]] = defaultdict(dict)
         """The time at which each form has first found each value."""
@@ -85,12 +84,9 @@ class ValueSearch:
     def find(self, data: bytes, time_ns: int) -> list[Occurrence]:
         """Returns the possible occurrences. Pass the data in order of time, and then sift the results with `counts`."""
         occurrences = []
-        is_textual = self._loosest < Form.BINARY
         for finder in self._finders:
-            if is_textual and finder.text not in data:
-                continue
             value = finder.sought.name
-            forms = [form for form in Form if form <= self._loosest and (value, form) not in self._refuted]
+            forms = [form for form in Form if (value, form) not in self._refuted]
             for occurrence in finder.occurrences(data, forms):
                 if time_ns < finder.sought.since_ns:
                     self._refuted.add((value, occurrence.form))

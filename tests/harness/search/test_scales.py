@@ -86,7 +86,7 @@ def test_no_claim_about_time_is_checked_after_a_long_outage(tmp_path: Path) -> N
 
 
 def test_waits_on_a_real_cluster_are_short() -> None:
-    real = SearchSpace(RAFT.target, Bounds(cluster="process"), RAFT.regimes, RAFT.promised, (), {})
+    real = SearchSpace(RAFT.target, Bounds(cluster="process"), RAFT.regimes, (), {})
     schedules = catalogue(real, Profile(), 0, Random(1))
     assert max(schedule.conditions.quiet_s for schedule in schedules) <= 30
     assert max(episode.lasts_s for schedule in schedules for episode in getattr(schedule, "script", ())) <= 30
