@@ -43,6 +43,12 @@ _CHANCES_OF_ONE = 4
 _LAST_CHANCES = 10
 """The replays before a fault is kept for good. They miss a failure of one run in four once in eighteen searches."""
 
+_AFTER_THE_WRITE = (1, 2, 0, -1)
+"""The number of faults after a write that its loss needs, the likeliest first. The second of two interrupts a recovery.
+
+Two replays then replace a bisection, in which each may restart a program dozens of times.
+"""
+
 
 class FaultSearch:
     """Finds the fewest faults of a failure. Unless it `may_shorten` the load, every replay has the recorded length."""
@@ -74,13 +80,23 @@ class FaultSearch:
 
     def _drop_later_faults(self) -> None:
         """Bisects for the fewest first faults with which the run fails."""
-        passing = 0
+        passing, likely = 0, self._likely_counts()
         while (failing := len(self._replays.smallest.ids_before_violation)) - passing > 1:
-            middle = (passing + failing) // 2
+            middle = next((count for count in likely if passing < count < failing), (passing + failing) // 2)
             if not self._replays.find_smaller([self._with_first_faults(middle)]):
                 passing = middle
         if failing < len(self._replays.smallest.faults):
             self._replays.find_smaller([self._with_first_faults(failing)])
+
+    def _likely_counts(self) -> list[int]:
+        """Returns the numbers of first faults that end near the last write of the proof, the likeliest first."""
+        load = self._replays.sent_load()
+        writes_s = [sent.step.at for sent in load.operations if sent.is_proof and not sent.is_read] if load else []
+        if not (load and writes_s):
+            return []
+        written_ns = (load.began_s + max(writes_s)) * 1e9
+        before = sum(fault["start_ns"] <= written_ns for fault in self._replays.smallest.faults)
+        return [before + offset for offset in _AFTER_THE_WRITE]
 
     def _with_first_faults(self, count: int) -> Plan:
         run = self._replays.smallest
@@ -88,7 +104,10 @@ class FaultSearch:
         return run.ending_at(plan, run.end_of_first_faults_s(count)) if self._may_shorten else plan
 
     def _drop_earlier_faults(self) -> None:
-        """Collects the necessary faults from the last one backwards, until they fail without the others."""
+        """Collects the necessary faults from the last one backwards, until they fail without the others.
+
+        The preceding fault gets a chance before each bisection, because its replays have few faults, and are cheap.
+        """
         run = self._replays.smallest
         if not run.faults:
             return
@@ -97,6 +116,8 @@ class FaultSearch:
         while len(kept) < len(self._replays.smallest.faults) and len(kept) <= FEW_FAULTS:
             chances = _CHANCES_OF_ONE if len(kept) == 1 else _CHANCES
             if self._replays.find_smaller(self._chances(kept, chances)) or not earlier:
+                return
+            if earlier[1:] and self._replays.find_smaller(self._chances([earlier[-1], *kept], _CHANCES)):
                 return
             *earlier, previous = self._fewest_first(earlier, kept)
             kept.insert(0, previous)

@@ -15,7 +15,7 @@ from splitbrain.harness.failures.reduction import Reduction, StoredReduction
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.operations import Step
 from splitbrain.harness.plans.plan import Plan
-from tests.harness.failures.test_reduction import System, plan_with, reduction_of
+from tests.harness.failures.test_reduction import System, faults_of, plan_with, reduction_of
 
 PLAN = plan_with(1).model_copy(update={"time": 8.0, "value_size": 4096})
 DRAWN = [Step(at=n / 10, node="n1", client=n % 2 + 1, f="write", key=n % 10, value=n + 1) for n in range(80)]
@@ -106,3 +106,20 @@ def test_a_real_failure_shrinks_to_a_script_that_the_correct_store_does_not_fail
     assert len(stored.operations) <= 20 and try_plan(stored, failure).failed
     correct = stored.model_copy(update={"target": Plan.build(fields | {"target": "raft"}).target})
     assert not try_plan(correct, failure).failed
+
+
+def test_two_adjacent_faults_after_the_lost_write_need_no_bisection() -> None:
+    write = Sent(Step(at=16.7, node="n1", f="write", key=0, value=1), is_read=False, is_proof=True, faults=[])
+    load = SentLoad([write], proven_s=40, keys=frozenset([0]), began_s=0, probing_s=0)
+
+    class WithLoad(System):
+        def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+            return (replace(attempt, load=load) for attempt in super().of(plans))
+
+    system = WithLoad(lambda plan, ids: plan.operations is None and {"pause-6", "clock-6"} <= set(ids))
+    reduction = reduction_of()
+    reduction._load = load
+    reduction.run(system, lambda _share: True, ["faults"])
+    drawn = [len(faults_of(plan)) for plan in system.plans if plan.operations is None]
+    assert [count for count in drawn if count > 2] == [17, 18]
+    assert reduction.smallest.ids == ["pause-6", "clock-6"]
