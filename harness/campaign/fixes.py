@@ -37,7 +37,7 @@ from splitbrain.harness.documents.commands import VerifyDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.finding import Findings
 from splitbrain.harness.failures.findings import budget_cpu_s, is_reduction_enabled
-from splitbrain.harness.failures.plans import SECOND_FAULTS
+from splitbrain.harness.failures.harder_plans import SECOND_FAULTS
 from splitbrain.harness.failures.record import FailureRate
 from splitbrain.harness.failures.verify import Verification, consequences
 from splitbrain.harness.plans.experiment import packages_of, resolve

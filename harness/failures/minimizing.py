@@ -6,15 +6,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, islice
 
 from splitbrain.harness.explaining.cause import FEW_FAULTS
-from splitbrain.harness.failures.plans import (
+from splitbrain.harness.failures.conditions import noise_in, without_conditions
+from splitbrain.harness.failures.failing_run import (
     FailingRun,
     Replays,
     keys_of,
-    noise_in,
     with_drawn_load,
     with_keys,
     with_other_loads,
-    without_conditions,
     without_failover_waits,
 )
 from splitbrain.harness.failures.smaller_load import script_load, shrink_load

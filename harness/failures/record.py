@@ -18,7 +18,7 @@ from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.commands import SMALLEST_RUN
 from splitbrain.harness.documents.run import Cause
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.failures.plans import BUILD, FailingRunDocument
+from splitbrain.harness.failures.failing_run import BUILD, FailingRunDocument
 from splitbrain.harness.plans import migrations
 from splitbrain.harness.plans.factories import needed_nodes
 from splitbrain.harness.plans.inputs import REVISION

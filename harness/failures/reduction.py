@@ -9,7 +9,8 @@ A reduction has four stages. Every command continues from the record, so no stag
 4. Run that plan without each type of fault, and under usual conditions. Only this comparison confirms a cause.
 
 `minimizing` and `smaller_load` have the passes of stages 1 and 2, and the further ones of `shrink`. They only propose
-plans: one rule, `Reduction.shows_same_defect`, decides which may replace the smallest. `plans` has those of the others.
+plans: one rule, `Reduction.shows_same_defect`, decides which may replace the smallest.
+`reliable_plans` and `conditions` have the plans of stages 3 and 4.
 """
 
 import hashlib
@@ -41,17 +42,11 @@ from splitbrain.harness.explaining.cause import (
     place_in_words,
 )
 from splitbrain.harness.failures import record
+from splitbrain.harness.failures.conditions import needed_place, unusual_conditions, with_kills, with_only_conditions
+from splitbrain.harness.failures.failing_run import FailingRun
 from splitbrain.harness.failures.minimizing import FaultSearch, search_thoroughly
-from splitbrain.harness.failures.plans import (
-    FailingRun,
-    needed_place,
-    reliable_candidates,
-    unusual_conditions,
-    with_families,
-    with_kills,
-    with_only_conditions,
-)
 from splitbrain.harness.failures.record import FailureRate, FailureRecord, Stage
+from splitbrain.harness.failures.reliable_plans import reliable_candidates, with_families
 from splitbrain.harness.failures.smaller_load import shrink_load
 from splitbrain.harness.history.events import WORKS_AGAIN
 from splitbrain.harness.history.faults import fault_spans
@@ -292,7 +287,7 @@ class Reduction:
             shrink_load(self)
 
     def sent_load(self) -> SentLoad | None:
-        """See `plans.Replays`."""
+        """See `failing_run.Replays`."""
         return self._load
 
     def _find_cause(self) -> None:
@@ -312,7 +307,7 @@ class Reduction:
         return attempts[0] if attempts else None
 
     def find_smaller(self, plans: Iterable[Plan]) -> bool:
-        """See `plans.Replays`."""
+        """See `failing_run.Replays`."""
         before = self.smallest
         untried = (plan for plan in plans if self._is_fair(plan) and plan_digest(plan) not in self.tried)
         for attempt in self._results(plan for plan in untried for _ in range(self.repeats)):

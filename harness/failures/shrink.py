@@ -21,10 +21,11 @@ from splitbrain.harness.documents.run import RunDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.runs import execute, needs_replay, with_finding
 from splitbrain.harness.failures import findings
+from splitbrain.harness.failures.failing_run import keys_of
 from splitbrain.harness.failures.findings import pass_on, publish
 from splitbrain.harness.failures.minimizing import with_loads
-from splitbrain.harness.failures.plans import keys_of, with_extension
 from splitbrain.harness.failures.reduction import SHRUNK, Reduction, StoredReduction, keep_shrunk
+from splitbrain.harness.failures.reliable_plans import with_extension
 from splitbrain.harness.failures.terminal import AttemptsProgress, show_run
 from splitbrain.harness.history.faults import family_of
 from splitbrain.harness.launcher.moving import announce_needs

@@ -12,7 +12,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from splitbrain.harness.batch.sent_load import Sent, SentLoad
-from splitbrain.harness.failures.plans import FailingRun, Replays, keys_of, with_keys, with_other_loads
+from splitbrain.harness.failures.failing_run import FailingRun, Replays, keys_of, with_keys, with_other_loads
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.operations import STEPS_MAX, Step, named_keys, on_clock, pause_s
 from splitbrain.harness.plans.plan import Plan

@@ -24,19 +24,12 @@ from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.documents.commands import VerifyDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures import record
+from splitbrain.harness.failures.failing_run import BUILD, with_drawn_load
+from splitbrain.harness.failures.harder_plans import SECOND_FAULTS, harder_plans, with_frequent_crashes
 from splitbrain.harness.failures.new_build import identity
-from splitbrain.harness.failures.plans import (
-    BUILD,
-    SECOND_FAULTS,
-    awaited_faults,
-    harder_plans,
-    with_drawn_load,
-    with_families,
-    with_frequent_crashes,
-    with_substitutes,
-)
 from splitbrain.harness.failures.record import FAILURES_ENOUGH, FailureRate, FixProgress, FixRuns, SampleRun, is_futile
 from splitbrain.harness.failures.reduction import StoredReduction
+from splitbrain.harness.failures.reliable_plans import awaited_faults, with_families, with_substitutes
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans.experiment import resolve, secrets_of

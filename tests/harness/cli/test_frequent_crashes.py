@@ -7,7 +7,7 @@ from splitbrain.harness.batch.attempts import Attempts, workers_for
 from splitbrain.harness.batch.budget import Budget
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.contracts.checker import Expectation
-from splitbrain.harness.failures.plans import with_frequent_crashes
+from splitbrain.harness.failures.harder_plans import with_frequent_crashes
 from splitbrain.harness.plans.plan import Plan
 from tests.harness.cli.conftest import Splitbrain
 from tests.support.supervised import needs_supervisor

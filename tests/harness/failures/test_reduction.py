@@ -12,7 +12,7 @@ from splitbrain.harness.batch.attempts import Attempt
 from splitbrain.harness.batch.evidence import RunTimes
 from splitbrain.harness.batch.failure_identity import KnownFailure
 from splitbrain.harness.explaining.cause import conclusion, controls_needed, replays_in_words
-from splitbrain.harness.failures.plans import FailingRun
+from splitbrain.harness.failures.failing_run import FailingRun
 from splitbrain.harness.failures.reduction import Reduction
 from splitbrain.harness.history.faults import FaultDocument, family_of
 from splitbrain.harness.plans.plan import Plan, PluginSpec

@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain.harness.batch.attempts import Attempt
 from splitbrain.harness.batch.failure_identity import KnownFailure
-from splitbrain.harness.failures.plans import FailingRun, keys_of
+from splitbrain.harness.failures.failing_run import FailingRun, keys_of
 from splitbrain.harness.failures.reduction import Reduction
 from splitbrain.harness.plans.plan import Plan
 from tests.harness.failures.test_reduction import FAILURE, System, faults_of, needing, plan_with, reduction_of

@@ -12,7 +12,7 @@ from splitbrain import Verdict
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.failures.plans import FailingRun
+from splitbrain.harness.failures.failing_run import FailingRun
 from splitbrain.harness.failures.reduction import Reduction
 from splitbrain.harness.history.events import FORMS
 from splitbrain.harness.plans import stored
