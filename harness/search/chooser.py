@@ -17,6 +17,7 @@ from typing import NamedTuple
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.search import demands
 from splitbrain.harness.search.candidates import Candidate, Candidates, Part, claimed_families, scope_of
+from splitbrain.harness.search.deployment_schedules import VARIANTS_IN_WORDS
 from splitbrain.harness.search.effects import Effects, with_earlier_hits
 from splitbrain.harness.search.evidence import is_done
 from splitbrain.harness.search.experiments import Attempt, Disturbance, Experiment, Scope
@@ -193,12 +194,14 @@ class Turns:
         return not is_retry_due
 
     def _is_new(self, candidate: Candidate) -> bool:
-        """Returns whether a run is the first with one of its fault families, or the first to hit rare requests.
+        """Returns whether a run is the first with a fault family or a deployment's fault, or to hit rare requests.
 
         Kills wait for the first power loss, which kills the processes too, and also takes their unsynced data.
         """
         if candidate.part[0] == RARE_REQUESTS:
             return not candidate.depth
+        if any(aim.variant in VARIANTS_IN_WORDS for aim in candidate.own_aims):
+            return not self.ledger.runs_of_schedule[candidate.part[0]]
         awaits_power_loss = self._has_power_losses and "power" not in self.ledger.runs_of_family
         waiting = {"kill"} if awaits_power_loss else set()
         return bool(candidate.own_families - waiting - self.ledger.runs_of_family.keys())

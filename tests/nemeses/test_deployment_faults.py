@@ -29,6 +29,7 @@ from splitbrain.harness.search.readings import Instruments, profile_of
 from splitbrain.harness.search.space import Bounds, menu
 from splitbrain.nemeses.partition import Partition
 from tests.harness.search.planning import described, first_plans, plans_named
+from tests.harness.search.searching import played
 from tests.support.judging import run_and_judge
 from tests.support.supervised import needs_supervisor
 
@@ -275,6 +276,8 @@ def test_the_schedules_follow_from_what_a_run_has_shown(tmp_path: Path) -> None:
         admit(resolve(plan))
     owed = {planned.disturbance.fault for planned in scope_of(Candidates(space, profile)).planned}
     assert owed >= {"kill (one process)", "kill (new address)", "pause (race-in-recovery)"}
+    order = [run.schedule for _, run in played([space], range(1, 40), profiles={space.target.name: profile}).values()]
+    assert plans.keys() <= set(order[: order.index("quiet-time")])
 
 
 @needs_supervisor
