@@ -73,8 +73,12 @@ _VARIATIONS_MAX = 40
 _UNCOUNTED_MAX = 2
 """After this many replays that cannot be counted, the others would hardly be different."""
 
-_SHARES: dict[Stage, float] = {"faults": 0.5, "load": 0.7, "rate": 0.85, "cause": 1.0}
-"""The share of the budget after which each stage gives way to the next. Without a rate, no fix could be tested."""
+_SHARES: dict[Stage, float] = {"faults": 0.45, "load": 0.55, "rate": 0.8, "cause": 1.0}
+"""The share of the budget after which each stage gives way to the next. Without a rate, no fix could be tested.
+
+The last two stages need about 13 replays, and confirm nothing with fewer. That is 40 % for three Python servers on a
+slow machine. The load gains least from its last replays, so it waits for what they leave.
+"""
 
 STAGES = tuple(_SHARES)
 
