@@ -91,6 +91,7 @@ class Case:
         usual = {line.shape for line in self._lines if line.time_ns < 0}
         news = [line for line in self._meanwhile(self._lines) if line.shape not in usual and line.words[:1].strip()]
         yield [loss for loss in self._losses if loss.fault in self._suspects]
+        yield [event for event in self._requests if isinstance(event, Call)]  # a traceback must not displace them
         yield [work for work in self._work if any(call.error not in ("", "ENOENT") for call in work.calls)]
         yield [line for line in news if line.node in followed]
         yield self._requests

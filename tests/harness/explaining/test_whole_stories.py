@@ -171,3 +171,11 @@ def test_a_long_result_is_told_by_whether_it_has_the_value(tmp_path: Path) -> No
     script.op(6, "n2", key="4", value=[*others, 57]).op(7, "n3", key="4", value=others)
     steps = text(told(tmp_path, script, anomaly=Anomaly("lost", "", cited(script))))
     assert "A read of key 4 on n2 has 57.\nA read of key 4 on n3 lacks 57." in steps
+
+
+def test_a_long_traceback_does_not_displace_the_exchanges_of_the_failing_request(tmp_path: Path) -> None:
+    names = [first + second for first in "ghijklm" for second in "nopqrst"]
+    log(tmp_path, *((20.0001, "n1", f"  in function {name}") for name in names))
+    others = [message(10, "n2 n3", f"message {name}") for name in names]
+    story = told(tmp_path, lost_write(), messages=[*others, message(20.0002, "n1 n2", "GET blob", "not found")])
+    assert "n1 sends n2 `GET blob`, and gets `not found`." in text(story)
