@@ -19,7 +19,7 @@ _REPLAYED = re.compile("Cause: |No fault is needed|cause is not confirmed|failur
 _ORDINARY_STEP = re.compile(r"-?\d+\.\d{3} s (?!✗)")
 """A step of a story that is not marked. The history of real programs, and so these steps, depend on the machine."""
 
-_OLDER_VALUE = re.compile(r"(the older \d+|nothing|null)\.$")
+_OLDER_VALUE = re.compile(r"the older \d+\.$")
 """The end of a line about a lost write. Whether its key has an older value, or none, depends on the machine too."""
 
 _WITHOUT_TIME_LIMIT = {
