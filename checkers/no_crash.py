@@ -30,7 +30,7 @@ from splitbrain.checkers.failures.panics import is_abort, is_panic
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import Takes, declared, list_of
-from splitbrain.harness.basics.text import no_such
+from splitbrain.harness.basics.text import no_such, status_in_words
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.target import RERUN
@@ -306,5 +306,4 @@ def _describe(one: Failure) -> str:
 
 
 def _ending(status: int | None) -> str:
-    names = {128 + number: f" ({number.name})" for number in signal.Signals}
-    return "exited" if status is None else f"exited with status {status}{names.get(status, '')}"
+    return "exited" if status is None else f"exited with {status_in_words(status)}"

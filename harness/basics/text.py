@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import signal
 import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Set
 from typing import Any, TypeVar, cast, get_origin
@@ -180,6 +181,12 @@ def few(names: Iterable[str], noun: str) -> str:
 def shortened(text: str, chars_max: int) -> str:
     """Puts untrusted text on one line, and marks a cut with an ellipsis."""
     return printable(text[:chars_max]) + "…" * (len(text) > chars_max)
+
+
+def status_in_words(status: int | None) -> str:
+    """Names an exit status, with the signal for which it stands."""
+    names = {128 + number: f" ({number.name})" for number in signal.Signals}
+    return f"status {status}{names.get(status or 0, '')}"
 
 
 def under_faults(families: Set[str]) -> str:

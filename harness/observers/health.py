@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from splitbrain.harness.basics.errors import HarnessError, NodeError
+from splitbrain.harness.basics.text import status_in_words
 from splitbrain.harness.contracts.abilities import IDLE_NS, as_running, probing, state_pacer
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.nemesis import FaultImpact
@@ -155,7 +156,7 @@ class HealthObserver:
             finished = await self._cluster.execute(node, replace(command, timeout_s=command.timeout_s or _LIMIT_S))
         except NodeError:
             return "it is not running", ""
-        ending = "timed out" if finished.timed_out else f"ended with status {finished.status}"
+        ending = "timed out" if finished.timed_out else f"ended with {status_in_words(finished.status)}"
         return f"its health check {shlex.join(command.argv)} {ending}" if finished.status else "", finished.output
 
     async def _stays_stopped(self, node: SystemNode) -> bool:

@@ -20,6 +20,7 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.basics import invocation, plugins
 from splitbrain.harness.basics.errors import HarnessError, HealError, NodeError, QuotaExceeded, UsageError, explaining
+from splitbrain.harness.basics.text import status_in_words
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts import client
 from splitbrain.harness.contracts.protocol import ACCEPTED, PROBE
@@ -379,7 +380,7 @@ def _failure(answer: Mapping[str, Any], folder: RunFolder) -> UsageError | Harne
 
 def _described(exit: Operation) -> str:
     status, cause = exit.value.get("status"), exit.value.get("cause")
-    ending = "exited" if status is None else f"exited with status {status}"
+    ending = "exited" if status is None else f"exited with {status_in_words(status)}"
     return f"{exit.node} {ending} while the servers were being probed" + (f": {cause}" if cause else "")
 
 

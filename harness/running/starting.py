@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from splitbrain.harness.basics.errors import HarnessError, NodeError, Unsupported
-from splitbrain.harness.basics.text import printable
+from splitbrain.harness.basics.text import printable, status_in_words
 from splitbrain.harness.contracts.abilities import state_pacer
 from splitbrain.harness.contracts.cluster import (
     Cluster,
@@ -214,14 +214,14 @@ class Startup:
     def _check_exits(self) -> None:
         for ended in self._restarts.final:
             if ended.node not in self._starting and not self._system.node(ended.node).finishes(ended.status):
-                failure = f"{ended.node} stopped before the system was ready: {ended.program} ended with status"
-                raise NodeError(f"{failure} {ended.status}{_quoted('its log', ended.log)}")
+                failure = f"{ended.node} stopped before the system was ready: {ended.program} ended with"
+                raise NodeError(f"{failure} {status_in_words(ended.status)}{_quoted('its log', ended.log)}")
 
     async def _check_crash_loops(self) -> None:
         ready = [node for node in self._launched if self._event(node, "completed").is_set()]
         if loop := await self._crash_loops.hopeless(self._launched, ready, in_setup=self._in_setup):
             last = loop.exits[-1]
-            ending = f"{last.program} ended {len(loop.exits)} times in a row with status {last.status}"
+            ending = f"{last.program} ended {len(loop.exits)} times in a row with {status_in_words(last.status)}"
             raise NodeError(f"{last.node} keeps exiting at its start: {ending}{_quoted('its log', last.log)}")
 
     def _event(self, node: str, condition: Condition) -> asyncio.Event:
@@ -368,7 +368,7 @@ def _pause_s(check: HealthCheck, period_left_s: float) -> float:
 
 
 def _failure(command: Command, finished: Finished) -> str:
-    ending = "timed out" if finished.timed_out else f"ended with status {finished.status}"
+    ending = "timed out" if finished.timed_out else f"ended with {status_in_words(finished.status)}"
     return f"{printable(shlex.join(command.argv))} {ending}{_quoted('its output', finished.output)}"
 
 

@@ -13,7 +13,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from splitbrain.harness.basics.errors import NodeError, UsageError
-from splitbrain.harness.basics.text import printable
+from splitbrain.harness.basics.text import printable, status_in_words
 from splitbrain.harness.contracts.abilities import replace_disk
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SentRequest, is_rejection
 from splitbrain.harness.contracts.cluster import Cluster, whole
@@ -234,7 +234,7 @@ async def run_command(cluster: Cluster, node: str, argv: tuple[str, ...]) -> str
         finished = await cluster.execute(node, Command(argv, timeout_s=ATTEMPT_S_MAX))
     except NodeError as problem:  # the node may be waiting for its restart
         return str(problem)
-    ending = "timed out" if finished.timed_out else f"ended with status {finished.status}"
+    ending = "timed out" if finished.timed_out else f"ended with {status_in_words(finished.status)}"
     return f"{shlex.join(argv)} {ending}: {finished.output.strip()[-300:] or 'no output'}" if finished.status else None
 
 

@@ -11,6 +11,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from splitbrain.harness.basics.errors import ClusterError, NodeError, check_nodes
+from splitbrain.harness.basics.text import status_in_words
 from splitbrain.harness.clusters.linux import node_output
 from splitbrain.harness.clusters.linux.node import as_program, dial, user_of
 from splitbrain.harness.clusters.linux.node_output import ReportFiles, Reports, UnfinishedOutput, locate_reports
@@ -326,7 +327,7 @@ class Processes(contracts.Processes):
         for daemon in node.daemons:
             name = node.program(daemon)
             if name in ended:
-                return f"{daemon.name} ended with status {ended[name]}"
+                return f"{daemon.name} ended with {status_in_words(ended[name])}"
         return ""
 
     def _collect_exits(self, killed: str | None = None) -> None:

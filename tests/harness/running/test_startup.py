@@ -118,6 +118,7 @@ def test_nodes_start_in_order_and_the_setup_follows() -> None:
     ("node", "step", "lives", "message"),
     [
         ({"one_shot": True}, None, [(1, 3)], "server ended with status 3; the last lines of its log:\nout of luck"),
+        ({"one_shot": True}, None, [(1, 143)], r"server ended with status 143 \(SIGTERM\)"),
         ({"one_shot": True}, None, [], r"a did not complete within 20 s \(ready_timeout\)"),
         ({"health": CHECK}, None, [(1, 0)], "a stopped before the system was ready"),
         ({"health": CHECK}, None, [], "a did not become healthy within 20 s .*: check ended with status 1.*\nnot yet"),
