@@ -30,7 +30,7 @@ from splitbrain.checkers.failures.panics import is_abort, is_panic
 from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.options import Takes, declared, list_of
-from splitbrain.harness.basics.text import no_such, status_in_words
+from splitbrain.harness.basics.text import no_such, status_in_words, without_timestamp
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.target import RERUN
@@ -299,10 +299,11 @@ def _anomaly(one: Failure) -> Anomaly:
 
 def _describe(one: Failure) -> str:
     program = f"{one.program} on {one.node}" if one.program not in ("", one.node) else one.node
-    what = f"{program} {_ending(one.status)} at {at(one.at_ns)}" + (f": {one.cause}" if one.cause else "")
+    cause = without_timestamp(one.cause)
+    what = f"{program} {_ending(one.status)} at {at(one.at_ns)}" + (f": {cause}" if cause else "")
     if one.after is None:
         return what
-    return f"{one.node} could not restart after {one.after.id}: {what if one.exited else one.cause}"
+    return f"{one.node} could not restart after {one.after.id}: {what if one.exited else cause}"
 
 
 def _ending(status: int | None) -> str:

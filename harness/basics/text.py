@@ -183,6 +183,20 @@ def shortened(text: str, chars_max: int) -> str:
     return printable(text[:chars_max]) + "…" * (len(text) > chars_max)
 
 
+_DATE_PART = r"\d{1,8}|Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Ju[nl]|Aug|Sep|Oct|Nov|Dec"
+_TIMESTAMP = re.compile(
+    r"^(?:\[\d+\] |\d+:[A-Z] |time=\"?)?"
+    rf"\[?(?:(?:{_DATE_PART})[-/:, T]{{1,2}}){{0,4}}\d\d:\d\d:\d[\d:.,+Z-]*(?: (?:UTC|GMT|[+-]\d{{4}}|\d{{4}}(?=\])))?"
+    r"[\]\"]? (?:\[\d+\] )?(?:- )?(?:(?:level=)?INFO (?:- )?)?"
+)
+"""Matches a date in any order and a time, with the process number and the harmless level that stand beside them."""
+
+
+def without_timestamp(line: str) -> str:
+    """Returns a log line without its own timestamp, which contradicts the times of a run."""
+    return _TIMESTAMP.sub("", line)
+
+
 def status_in_words(status: int | None) -> str:
     """Names an exit status, with the signal for which it stands."""
     names = {128 + number: f" ({number.name})" for number in signal.Signals}

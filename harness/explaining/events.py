@@ -1,11 +1,11 @@
 """The events of which a story consists. Each can tell of itself in a sentence, and knows which others repeat it."""
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from typing import ClassVar, NamedTuple
 
+from splitbrain.harness.basics.text import without_timestamp
 from splitbrain.harness.explaining.copies import Copy
 from splitbrain.harness.explaining.words import quoted_output
 from splitbrain.harness.history.faults import family_of
@@ -88,13 +88,6 @@ class Harm(Event):
 _LINE_CHARS_MAX = 160
 """With its node, a log line of this length fits two rows."""
 
-_PREFIX = re.compile(
-    r"^(?:\[\d+\] |\d+:[A-Z] |time=\"?)?"
-    r"\[?(?:\d[\d/-]+[ T]|\d\d \w{3} \d{4} )?\d\d:\d\d:[\d:.,+Z]+[\]\"]? "
-    r"(?:UTC )?(?:\[\d+\] )?(?:(?:level=)?INFO )?"
-)
-"""Matches a line's own timestamp, with the process number and the harmless level that stand beside it."""
-
 
 class Line(Event):
     """A line of a node's log."""
@@ -103,7 +96,7 @@ class Line(Event):
 
     @classmethod
     def of(cls, time_ns: int, node: str, text: str) -> Line:
-        return cls(time_ns, _PREFIX.sub("", text), node)
+        return cls(time_ns, without_timestamp(text), node)
 
     def sentence(self, focus: Focus) -> str:
         return f"{self.node} logs {quoted_output(self.words.strip(), _LINE_CHARS_MAX, focus.wanted)}"

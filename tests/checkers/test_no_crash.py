@@ -27,6 +27,25 @@ def test_a_crash_is_reported_with_its_log() -> None:
     assert anomaly.details["log"] == ["panic: oh"]
 
 
+@pytest.mark.parametrize(
+    "stamp",
+    [
+        "[01/Jan/2026:00:00:14.552780245 +0000] -",
+        "[Thu Jan 01 00:00:14.552780 2026]",
+        "Jan  1 00:00:14",
+        "Thu, 01 Jan 2026 00:00:14 GMT",
+        "2026-01-01T00:00:14.552-05:00",
+        "2026-01-01 00:00:14.552 UTC [17]",
+        "17:M 01 Jan 2026 00:00:14.552",
+        "00:00:14",
+    ],
+)
+@pytest.mark.parametrize("words", ["FATAL no config", "2048 pages are missing since 00:00:09 today"])
+def test_the_last_words_of_a_program_are_quoted_without_their_timestamp(stamp: str, words: str) -> None:
+    [anomaly] = check(Script().exit(3, status=1, cause=f"{stamp} {words}")).anomalies
+    assert anomaly.message == f"db on n1 exited with status 1 at 3.000 s: {words}"
+
+
 def test_one_panic_of_a_node_does_not_hide_another() -> None:
     script = Script().exit(3, log=["panic: bad index 17"]).exit(4, log=["panic: bad index 23"])
     assert len(check(script).anomalies) == 1

@@ -38,8 +38,9 @@ def marked(story: Story) -> list[str]:
     return [step.sentence.split()[0] for step in story.steps if step.is_trouble]
 
 
-def test_a_small_run_is_told_whole(tmp_path: Path) -> None:
-    log(tmp_path, (9.2, "n1", "2026-01-01 00:00:09 loaded 1 key"))
+@pytest.mark.parametrize("stamp", ["2026-01-01 00:00:09 ", "[01/Jan/2026:00:00:09.2 +0000] - INFO - "])
+def test_a_small_run_is_told_whole(tmp_path: Path, stamp: str) -> None:
+    log(tmp_path, (9.2, "n1", stamp + "loaded 1 key"))
     disk = Disk().at(-0.5).sync("/").at(1.001).write(b"put 7 44\n").sync().at(5.001).write(b"put 4 57\n").at(9).lose(9)
     script = lost_write().op(1, f="write", key="7", value=44)
     story = told(tmp_path, script, disk.at(9.15).call("open"), heartbeats(100))
