@@ -20,6 +20,7 @@ from splitbrain.harness.explaining.losses import TORN, ignored_files, losses_of
 from splitbrain.harness.explaining.records import Records
 from splitbrain.harness.explaining.subject import subject_of
 from splitbrain.harness.explaining.trail import carriers_of, changes, having, trail_of
+from splitbrain.harness.explaining.work import reactions
 from splitbrain.harness.test_output.logs import Severity, severity
 from splitbrain.harness.timeline.packets import CLIENT
 from splitbrain.harness.timeline.values import Sought
@@ -92,7 +93,8 @@ class Case:
         news = [line for line in self._meanwhile(self._lines) if line.shape not in usual and line.words[:1].strip()]
         yield [loss for loss in self._losses if loss.fault in self._suspects]
         yield [event for event in self._requests if isinstance(event, Call)]  # a traceback must not displace them
-        yield [work for work in self._work if any(call.error not in ("", "ENOENT") for call in work.calls)]
+        yield [work for work in self._work if work.has_failed]
+        yield list(reactions(self._work))
         yield [line for line in news if line.node in followed]
         yield self._requests
         yield self._answers if self.records.is_short else [answer for answer in answers if answer.key == subject.key]

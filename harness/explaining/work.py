@@ -38,6 +38,11 @@ class Work(Event):
         return all(call.action in ("write", "sync") and not call.error for call in self.calls)
 
     @property
+    def has_failed(self) -> bool:
+        """Whether a call has failed, other than for a missing file."""
+        return any(call.error not in ("", "ENOENT") for call in self.calls)
+
+    @property
     def exact(self) -> object:
         return self.words, self.calls[0].offset, self.calls[0].size
 
@@ -138,6 +143,18 @@ def work_of(calls: Sequence[DiskCall], sent_ns: Sequence[int], stops_ns: Sequenc
             events.append(work)
     _note_missing_syncs(events, stops_ns)
     return events
+
+
+def reactions(events: Sequence[Work]) -> Iterator[Work]:
+    """Yields the next event on each file after a failed call, which shows whether the program heeded the error."""
+    failed: set[tuple[str, str]] = set()
+    for work in events:
+        files = {(work.node, call.file) for call in work.calls}
+        if work.has_failed:
+            failed |= files
+        elif not failed.isdisjoint(files):
+            failed -= files
+            yield work
 
 
 def _torn_at(call: DiskCall, last_write: DiskCall | None) -> int | None:

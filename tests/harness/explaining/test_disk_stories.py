@@ -4,6 +4,7 @@ import errno
 import zlib
 from collections.abc import Callable
 from functools import reduce
+from itertools import product
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -16,7 +17,7 @@ from splitbrain.harness.explaining.story import Story
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.timeline.logs import DiskCall, Mark
 from splitbrain.nemeses.disk import _OF_FAILED_CALL
-from tests.harness.explaining.logged_disks import Disk, faults, message, text, told
+from tests.harness.explaining.logged_disks import Disk, faults, long_load, message, text, told
 from tests.support.histories import Script, applied, ns
 
 OLD, NEW, OTHER = b"put 4 31\n", b"put 4 57\n", b"put 7 44\n"
@@ -288,3 +289,23 @@ def test_an_acknowledgement_is_dated_by_its_sending(tmp_path: Path, replied_s: f
     request = message(5, "client n1", "put 4 57", replied_ns=ns(replied_s), answered_ns=ended_ns)
     story = told(tmp_path, script, begun().at(5.001).write(NEW).at(9).lose(9), [request])
     assert (text(story).index("write of 57") < text(story).index("n1 writes 57")) is is_first
+
+
+@pytest.mark.parametrize(
+    ("reaction", "expected"),
+    [
+        (lambda disk: disk.rename("tmp", "db"), "n1 renames `tmp` to `db`."),
+        (lambda disk: disk.call("remove", "tmp"), "n1 removes `tmp`."),
+        (lambda disk: disk.sync("tmp"), "n1 syncs `tmp`."),
+    ],
+    ids=["rename", "remove", "sync"],
+)
+def test_a_long_story_tells_what_became_of_a_file_after_a_failed_call(
+    tmp_path: Path, reaction: Callable[[Disk], Disk], expected: str
+) -> None:
+    disk = stored()
+    for place, name in enumerate(map("".join, product("ghijkl", repeat=2))):
+        disk.at(6 + place / 100).call("create", name)
+    snapshot(disk.at(7), OTHER).call("write", "tmp", error=errno.ENOSPC).write(OTHER)
+    steps = text(told(tmp_path, long_load(stale()), reaction(disk)))
+    assert f"n1 fails to write `tmp` (ENOSPC).\n{expected}" in steps and "`gg`" not in steps
