@@ -28,9 +28,10 @@ def losses_of(records: Records, fault: FaultSpan, name: str, copies: Sequence[Co
             is_taken = not taken.isdisjoint(loss.names)
             is_kept = any(copy.made.node == node and copy.is_in(loss.file, fault.end_ns) for copy in copies)
             earlier = records.disk_calls(node, -sys.maxsize, loss.time_ns)
-            sentence = _sentence(loss, name if is_taken else "", _unevenness(earlier, remains.get(loss.file)))
+            unevenness = "" if loss.is_renamed_back else _unevenness(earlier, remains.get(loss.file))
+            sentence = _sentence(loss, name if is_taken else "", unevenness)
             sentence += f"; it still has {name}" if is_kept and not is_taken else ""
-            if (is_taken or loss.is_renamed_back) and records.has_disk_calls(0, loss.time_ns):
+            if (is_taken or loss.is_renamed_back or not name) and records.has_disk_calls(0, loss.time_ns):
                 sentence += _missing_sync(earlier, loss)
             yield Harm(loss.time_ns, sentence, node, fault=fault.id, has_taken_subject=is_taken)
 
@@ -76,7 +77,7 @@ def _unevenness(calls: Sequence[DiskCall], left: DiskCall | None) -> str:
     """Describes a loss that kept a later write but not an earlier one, or that tore a write."""
     if left is None or not left.size:
         return ""
-    writes = [call for call in calls if call.action == "write" and call.file == left.file and not call.error]
+    writes = [call for call in _calls_on(left.file, calls) if call.action == "write"]
     is_last_kept = writes and not any(start < writes[-1].end and writes[-1].offset < end for start, end in left.lost)
     if left.lost and is_last_kept and writes[-1].end <= left.size:
         holes = joined(f"{start:,} to {end:,}" for start, end in left.lost[:2])
@@ -84,6 +85,19 @@ def _unevenness(calls: Sequence[DiskCall], left: DiskCall | None) -> str:
     last = next((write for write in reversed(writes) if write.offset <= left.size < write.end), None)
     is_torn = last and last.offset < left.size and not last.is_mapped
     return f"{TORN}, at byte {left.size:,}" if is_torn else ""
+
+
+def _calls_on(name: str, calls: Sequence[DiskCall]) -> list[DiskCall]:
+    """Returns the successful calls on the file that has a name in the end, and none on earlier files of that name."""
+    own = []
+    for call in reversed([call for call in calls if not call.error]):
+        if call.action == "rename" and call.new_name == name:
+            name = call.file
+        elif call.file == name:
+            if call.action in ("create", "rename", "remove"):
+                break
+            own.append(call)
+    return own[::-1]
 
 
 def ignored_files(records: Records, node: str, end_ns: int, name: str, copies: Sequence[Copy]) -> Iterator[Harm]:
