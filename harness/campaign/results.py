@@ -18,14 +18,8 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.evidence import bound_in_words, rate_bound
 from splitbrain.harness.batch.failure_identity import OUTAGES, KnownFailure, fingerprint
 from splitbrain.harness.campaign import situations, surprises
-from splitbrain.harness.campaign.coverage import (
-    excused_exits,
-    experiments,
-    refused_features,
-    server_errors,
-    untried_faults,
-    with_own_options,
-)
+from splitbrain.harness.campaign.account_document import experiments, untried_faults
+from splitbrain.harness.campaign.caveats import excused_exits, refused_features, server_errors, with_own_options
 from splitbrain.harness.campaign.essentials import standing
 from splitbrain.harness.campaign.essentials.standing import counted_runs
 from splitbrain.harness.campaign.isolation import isolation_table, system_of

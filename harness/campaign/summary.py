@@ -15,6 +15,8 @@ from splitbrain.harness.basics.plugins import family_in_words, printed_checker_n
 from splitbrain.harness.basics.text import few
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.campaign import coverage, surprises, tables
+from splitbrain.harness.campaign.account_document import ONLY_MEASURED, points_tried
+from splitbrain.harness.campaign.caveats import caveats, missing_failovers, with_own_options
 from splitbrain.harness.campaign.coverage import NAMES_MAX, open_failures
 from splitbrain.harness.campaign.fixes import retest_outcome
 from splitbrain.harness.campaign.results import UNREPEATABLE
@@ -305,7 +307,7 @@ def _reasons(found: CampaignDocument) -> Iterator[Sequence[Text]]:
 
 
 def _given_up(item: EssentialDocument) -> str:
-    why = coverage.with_own_options(item["obstacle"]).partition("\n")[0]
+    why = with_own_options(item["obstacle"]).partition("\n")[0]
     if "target" in item:
         return f"not injected: {item['target']}: {item['family']}: {why}"
     return f"no run with {coverage.one_line([(item['text'], item['role'])])} has passed: {why}"
@@ -338,10 +340,10 @@ def _qualifications(found: CampaignDocument) -> Iterator[Row]:
         sentence = _of_target(found, change["target"], f"{change['what']}, so the earlier runs no longer count")
         yield _row("changed", sentence, Detail.ALL if is_news else Detail.MORE)
     yield from (_row("load", _of_target(found, item["target"], item["text"])) for item in found["overload"])
-    for target, sentence in coverage.missing_failovers(found).items():
+    for target, sentence in missing_failovers(found).items():
         yield _row("failover", _of_target(found, target, sentence))
     for level, exits_max in ((Detail.BRIEF, NAMES_MAX), (Detail.MORE, None)):
-        for label, target, text in coverage.caveats(found, exits_max):
+        for label, target, text in caveats(found, exits_max):
             yield _row(label, _of_target(found, target, text), level)
 
 
@@ -355,11 +357,11 @@ def _experiments(found: CampaignDocument) -> str:
     parts = [f"{tried:,} of {total:,} experiments tried (a claim, a fault, and the nodes or request it hits)"]
     if not total:
         parts = ["only overload, at the loads above" if found["overload"] else "not counted"]
-    if points := coverage.points_tried(accounts):
+    if points := points_tried(accounts):
         parts.append(points)
     possible = [fault for fault in found["untried"] if fault.get("is_possible")]
     for heading, is_measured in (("untried faults", False), ("tried only for the table", True)):
-        faults = (fault for fault in possible if (fault["why"] == coverage.ONLY_MEASURED) is is_measured)
+        faults = (fault for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured)
         families = sorted({family_in_words(fault["family"]) for fault in faults})
         if families and (is_measured or found["verdict"] in ("fail", "error")):  # else, the row `untried` has them
             parts.append(f"{heading}: {coverage.listed(families)}")

@@ -7,8 +7,10 @@ from pathlib import Path
 
 from splitbrain.harness.basics.outline import Block, Detail, Link, Row, Section, Span, Table, Text
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.campaign import coverage, isolation, situations
+from splitbrain.harness.campaign import caveats, isolation, situations
+from splitbrain.harness.campaign.account_document import points_in_words
 from splitbrain.harness.campaign.coverage import NAMES_MAX
+from splitbrain.harness.campaign.gaps import describe_gap
 from splitbrain.harness.campaign.situations import NOT_MEASURED, NOT_TESTED, ONLY_COMBINED, Cell, Rows
 from splitbrain.harness.documents.campaign import AccountDocument, CampaignDocument, GapDocument, IsolationRow, LogNote
 from splitbrain.harness.search.profile import Profile
@@ -188,7 +190,7 @@ def _tried(found: CampaignDocument) -> Iterator[Block]:
     yield _labelled("faults", f"{faults};  runs in which it took effect / runs that had it" if faults else "none")
     for target, account in accounts.items():
         yield from _account(target, account)
-    for target, sentences in coverage.impossible(found).items():
+    for target, sentences in caveats.impossible(found).items():
         yield from (_labelled("impossible", f"{target}: {sentence}") for sentence in sentences)
 
 
@@ -201,16 +203,16 @@ def _account(target: str, account: AccountDocument) -> Iterator[Block]:
     yield _labelled("experiments", totals)
     if points := account.get("crash_points"):
         seen = Span(". Only those that a sweep has seen are counted.", detail=Detail.PAGE)
-        yield _labelled("", [coverage.points_in_words(points), seen])
+        yield _labelled("", [points_in_words(points), seen])
         untried = [Row("", point["text"]) for point in points["untried"]]
         yield Section(f"{len(untried):,} untried outcomes at crash points", untried, Detail.PAGE, look="folded")
     yield Section("", [_labelled("not tried", _gap(gap)) for gap in account["gaps"]], verbose_max=_GAPS_MAX)
-    yield from (_labelled("", sentence) for sentence in coverage.advice(account))
+    yield from (_labelled("", sentence) for sentence in caveats.advice(account))
 
 
 def _gap(gap: GapDocument) -> Text:
-    on_page = f"{coverage.describe_gap(gap, _PAGE_NAMES_MAX)} ({gap['experiments']:,} of the experiments)"
-    return [Span(coverage.describe_gap(gap, NAMES_MAX), detail=Detail.TEXT), Span(on_page, detail=Detail.PAGE)]
+    on_page = f"{describe_gap(gap, _PAGE_NAMES_MAX)} ({gap['experiments']:,} of the experiments)"
+    return [Span(describe_gap(gap, NAMES_MAX), detail=Detail.TEXT), Span(on_page, detail=Detail.PAGE)]
 
 
 def _claims(found: CampaignDocument) -> Table:

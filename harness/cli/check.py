@@ -22,7 +22,8 @@ from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans import plan as plans
 from splitbrain.harness.plans.experiment import resolve, secrets_of
-from splitbrain.harness.secrets.masks import Masks, masked_again, unmasked_logs
+from splitbrain.harness.secrets.masks import Masks
+from splitbrain.harness.secrets.restoring import masked_again, unmasked_logs
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.verdicts import models

@@ -102,7 +102,7 @@ def explained(
     from splitbrain.harness.failures.reduction import wait_longer
     from splitbrain.harness.failures.terminal import AttemptsProgress
     from splitbrain.harness.plans import stored
-    from splitbrain.harness.replay.export import with_imported_files
+    from splitbrain.harness.replay.importing import with_imported_files
     from splitbrain.harness.terminal.show import note_other_version
 
     note_other_version(folder)

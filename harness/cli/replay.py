@@ -85,7 +85,7 @@ def command(
     """
     from splitbrain.harness.basics.units import duration_s
     from splitbrain.harness.documents.run_directory import RunFolder
-    from splitbrain.harness.replay import export
+    from splitbrain.harness.replay import importing
     from splitbrain.harness.terminal.show import note_other_version
 
     if trace and until is not None:
@@ -97,9 +97,9 @@ def command(
             "--exec needs --until to set the time of the command, and cannot be combined with --core"
         )
     at_s = None if until is None else duration_s(until)
-    folder = _import(run, runs_root) if export.is_export(run) else RunFolder.find(run)
+    folder = _import(run, runs_root) if importing.is_export(run) else RunFolder.find(run)
     note_other_version(folder)
-    with export.with_imported_files(folder):
+    with importing.with_imported_files(folder):
         if at_s is not None and question:
             return _ask(folder, at_s, *question, as_json)
         if at_s is not None:
@@ -114,11 +114,11 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
     from splitbrain.harness.basics.invocation import Move
     from splitbrain.harness.launcher.moving import announce_needs
     from splitbrain.harness.plans import stored
-    from splitbrain.harness.replay import export
+    from splitbrain.harness.replay import importing
 
-    imported = export.unpack(file, runs_root)
+    imported = importing.unpack(file, runs_root)
     try:
-        with export.with_imported_files(imported.run):
+        with importing.with_imported_files(imported.run):
             announce_needs(stored.plan_to_repeat(imported.run))
     except Move:  # the container unpacks it again
         shutil.rmtree(imported.run.path)

@@ -21,7 +21,8 @@ from splitbrain.harness.failures import findings
 from splitbrain.harness.failures.findings import Follow, presented
 from splitbrain.harness.gate import mishaps
 from splitbrain.harness.gate.baseline import Accepted, Counterexample
-from splitbrain.harness.gate.case import CaseStatus, runs_wanted_for_claim
+from splitbrain.harness.gate.case import CaseStatus
+from splitbrain.harness.gate.case_runs import runs_wanted_for_claim
 from splitbrain.harness.gate.claims_file import Case
 from splitbrain.harness.gate.memory import Memory
 from splitbrain.harness.gate.plans import PlannedRun, Purpose

@@ -15,8 +15,15 @@ from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
 from splitbrain.harness.campaign.essentials.rounds import rounds
 from splitbrain.harness.campaign.recording import effects_of, summary
 from splitbrain.harness.contracts.checker import Claim
-from splitbrain.harness.gate import case, plans
+from splitbrain.harness.gate import plans
 from splitbrain.harness.gate.case import CaseStatus
+from splitbrain.harness.gate.case_runs import (
+    awaits_verdict,
+    has_ended_early,
+    is_searching,
+    owed_families,
+    runs_wanted_for_claim,
+)
 from splitbrain.harness.gate.claims_file import SEEDS
 from splitbrain.harness.gate.plans import PlannedRun, Purpose, Stated, stated_by
 from splitbrain.harness.gate.recheck import Recheck
@@ -280,13 +287,13 @@ class RecheckSeries(Series):
 
     @property
     def wants(self) -> int:
-        is_futile = self._recheck.is_open and case.has_ended_early(self._standing)
+        is_futile = self._recheck.is_open and has_ended_early(self._standing)
         return 0 if is_futile else self._recheck.wants or self._recheck.wanted_samples
 
     def waits_for(self, standing: CaseStatus) -> bool:
         """The first run may be the variation that last failed, so it also precedes the runs that have a stand-in."""
-        lacks_own_runs = standing.clean < standing.case.wanted and case.runs_wanted_for_claim(standing) > 0
-        return case.awaits_verdict(standing) or (lacks_own_runs and self.started > 0)
+        lacks_own_runs = standing.clean < standing.case.wanted and runs_wanted_for_claim(standing) > 0
+        return awaits_verdict(standing) or (lacks_own_runs and self.started > 0)
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
         if self.wants and run == self._recheck.run(0):  # with one worker, it would not have started otherwise
@@ -308,17 +315,17 @@ class ClaimSeries(Series):
 
     @property
     def wants(self) -> int:
-        return max(map(case.runs_wanted_for_claim, self.standings))
+        return max(map(runs_wanted_for_claim, self.standings))
 
     @property
     def urgency(self) -> int:
         """A case that is about to fail is the most urgent, because it decides the whole gate."""
         is_rate_in_doubt = any(standing.acceptance.is_rate_in_doubt for standing in self._undecided)
-        return is_rate_in_doubt + any(map(case.awaits_verdict, self.standings))
+        return is_rate_in_doubt + any(map(awaits_verdict, self.standings))
 
     @property
     def _undecided(self) -> list[CaseStatus]:
-        return [standing for standing in self.standings if case.runs_wanted_for_claim(standing) > 0]
+        return [standing for standing in self.standings if runs_wanted_for_claim(standing) > 0]
 
     def upcoming(self) -> PlannedRun | None:
         if not any(map(self._needs_another_run, self._undecided)):
@@ -330,9 +337,9 @@ class ClaimSeries(Series):
         under_way = [started.planned for started in self._uncounted]
         if standing.case.expect.negated and under_way and not standing.executed:
             return False  # the first run shows most known limits
-        if case.is_searching(standing) and not any(run.ends_search for run in under_way):
+        if is_searching(standing) and not any(run.ends_search for run in under_way):
             return True
-        return case.runs_wanted_for_claim(standing) > sum(map(standing.counts, under_way))
+        return runs_wanted_for_claim(standing) > sum(map(standing.counts, under_way))
 
     def start(self, run: PlannedRun) -> StartedRun:
         self._next = None
@@ -352,10 +359,10 @@ class ClaimSeries(Series):
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
         reported = [
-            standing.case for standing in self.standings if standing.shown or case.runs_wanted_for_claim(standing) > 0
+            standing.case for standing in self.standings if standing.shown or runs_wanted_for_claim(standing) > 0
         ]
         for place, standing in enumerate(self.standings):
-            if case.runs_wanted_for_claim(standing) > 0:  # with one worker, the run would not have started otherwise
+            if runs_wanted_for_claim(standing) > 0:  # with one worker, the run would not have started otherwise
                 standing.experiments.add_seen(run)
                 judged = result.judged[place] if place < len(result.judged) else None
                 standing.note(result, judged, run, reported=reported)
@@ -397,7 +404,7 @@ class ClaimSeries(Series):
             seed = next(seeds)
             while not self._search.can_choose(seed) or self._awaits_families(self._search):
                 yield None
-            owed = {family for standing in self._undecided for family in case.owed_families(standing)}
+            owed = {family for standing in self._undecided for family in owed_families(standing)}
             yield self._search.choose(seed, owed)
 
     def _essentials(self, standing: CaseStatus, search: Search, space: SearchSpace, profile: Profile) -> _Runs:
@@ -408,7 +415,7 @@ class ClaimSeries(Series):
         experiments = standing.experiments
         yield from self._counted()
         for _, missing, planned in rounds(space, profile, lambda: experiments.short_runs):
-            if standing.outages or not case.runs_wanted_for_claim(standing):
+            if standing.outages or not runs_wanted_for_claim(standing):
                 return
             experiments.missing = missing
             yield from map(search.for_essential, planned)

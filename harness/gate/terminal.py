@@ -11,7 +11,7 @@ from splitbrain.harness.basics import process
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.failures import findings
 from splitbrain.harness.failures.terminal import Reducing
-from splitbrain.harness.gate import case as gate_case
+from splitbrain.harness.gate import case_runs
 from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.gate.plans import Purpose
 from splitbrain.harness.plans.plan import Plan
@@ -97,4 +97,4 @@ def _share_of_case(standing: CaseStatus) -> float:
         return 1.0
     counted = standing.tried + standing.uncounted
     by_runs = counted / (counted + standing.wants)
-    return min(by_runs, standing.experiments.effort) if gate_case.is_searching(standing) else by_runs
+    return min(by_runs, standing.experiments.effort) if case_runs.is_searching(standing) else by_runs

@@ -39,7 +39,7 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec, about, call_factory
 from splitbrain.harness.plans.script import by_id
 from splitbrain.harness.plans.targets import Scenario
 from splitbrain.harness.secrets.confidential import Confidential
-from splitbrain.harness.secrets.masks import masked_again, unmasked_history, unmasked_logs
+from splitbrain.harness.secrets.restoring import masked_again, unmasked_history, unmasked_logs
 from splitbrain.harness.verdicts import judge
 from splitbrain.harness.verdicts.rule import Planned
 

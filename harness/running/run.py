@@ -49,7 +49,7 @@ from splitbrain.harness.running.assessment import assess, joined
 from splitbrain.harness.running.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.outcome import Outcome, last_error
 from splitbrain.harness.running.simulation import run_in_simulation
-from splitbrain.harness.secrets import masks
+from splitbrain.harness.secrets import restoring
 from splitbrain.harness.verdicts.crashes import NEVER_STARTED
 
 _log = logging.getLogger("splitbrain")
@@ -237,7 +237,7 @@ def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
     if (
         is_changed
         and outcome.history
-        and masks.needs_variables(confidential.absent.values(), outcome.history, folder.logs)
+        and restoring.needs_variables(confidential.absent.values(), outcome.history, folder.logs)
     ):
         confidential.require()
     return keep(_with_earlier_finding(assessment.with_warnings(outcome), earlier))

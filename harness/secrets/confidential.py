@@ -18,7 +18,8 @@ from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.passwords import used_in
 from splitbrain.harness.contracts import client
 from splitbrain.harness.secrets import literals, masks, references
-from splitbrain.harness.secrets.masks import FORMS, Masks, regular_files, rewrite
+from splitbrain.harness.secrets.forms import FORMS
+from splitbrain.harness.secrets.masks import Masks, regular_files, rewrite
 
 
 @dataclass(frozen=True, slots=True)

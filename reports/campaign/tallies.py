@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from splitbrain.harness.basics.plugins import printed_checker_name
-from splitbrain.harness.campaign.coverage import claim_labels
+from splitbrain.harness.campaign.gaps import claim_labels
 from splitbrain.harness.documents.campaign import ExperimentDocument
 from splitbrain.harness.search.candidates import Outcome
 from splitbrain.harness.search.experiments import Disturbance, Experiment, Place, PlaceKind

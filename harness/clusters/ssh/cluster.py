@@ -10,20 +10,17 @@ import asyncio
 import base64
 import logging
 import os
-import shlex
 import socket
 import zlib
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from functools import partial
-from ipaddress import IPv4Address
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.harness.basics.errors import ClusterError, HarnessError, SplitbrainError, Unsupported, UsageError
-from splitbrain.harness.clusters.agent import remote
 from splitbrain.harness.clusters.agent.fanout import (
     SpreadClocks,
     SpreadDisks,
@@ -32,7 +29,6 @@ from splitbrain.harness.clusters.agent.fanout import (
     SpreadNetwork,
     SpreadProcesses,
 )
-from splitbrain.harness.clusters.agent.protocol import CHUNK, StreamChannel, decode, encode, unpack_error
 from splitbrain.harness.clusters.agent.remote import (
     Agent,
     AgentCluster,
@@ -43,7 +39,6 @@ from splitbrain.harness.clusters.agent.remote import (
     RemoteNetwork,
     RemoteProcesses,
 )
-from splitbrain.harness.clusters.docker.image import context_files
 from splitbrain.harness.clusters.linux import cluster, node_output
 from splitbrain.harness.clusters.linux.commands import to_its_end
 from splitbrain.harness.clusters.linux.node import check_on_host, dial, node_programs
@@ -52,8 +47,10 @@ from splitbrain.harness.clusters.process.nodes import home_of
 from splitbrain.harness.clusters.ssh import connection
 from splitbrain.harness.clusters.ssh.agent import run_directory
 from splitbrain.harness.clusters.ssh.clients import Clients
-from splitbrain.harness.clusters.ssh.connection import Access, Host, Login, Session, Settings, plain_text
-from splitbrain.harness.clusters.ssh.tunnel import Tunnel
+from splitbrain.harness.clusters.ssh.connection import Settings
+from splitbrain.harness.clusters.ssh.machine import Machine
+from splitbrain.harness.clusters.ssh.sites import Site, check_site, locate_site, survey_routes
+from splitbrain.harness.clusters.ssh.upload import pack_agent
 from splitbrain.harness.contracts.abilities import CLIENTS, DISRUPTION_CAPABILITIES
 from splitbrain.harness.contracts.cluster import CAPABILITIES
 from splitbrain.harness.contracts.system import CommandService, NodeService, Place, System, system_of
@@ -61,281 +58,6 @@ from splitbrain.harness.contracts.target import Target
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.randomness import Streams
-
-
-# The controller's handle to one remote machine: a persistent SSH connection and the agent that runs there.
-
-LEAVE_TIMEOUT_S = 40.0
-
-
-class Machine:
-    """A remote machine. `agent` and `tunnel` remain the same objects across reconnections.
-
-    `attach` and `detach` belong to the event loop. The other methods block.
-    """
-
-    def __init__(self, host: Host, access: Access, run: str, *, lease_s: float = 60.0) -> None:
-        self.host = host
-        self.agent = Agent(lease_s=lease_s)
-        self.tunnel = Tunnel(self.agent)
-        self._access = access
-        self._run = run
-        self._lease_s = lease_s
-        self._program = b""
-        self._session: Session | None = None
-        self._has_files = False
-
-    def log_in(self, program: bytes) -> tuple[Login, Session]:
-        """Connects to the machine, which then waits for `start` to upload `program`. Raises `SplitbrainError`."""
-        self.hang_up()
-        login = Login.of(self.host, self._access)
-        sudo = login.user != "root" if self._access.sudo is None else self._access.sudo
-        self._program = program
-        self._session = Session(login, boot_command(self._run, len(program), sudo=sudo), silence_s=self._lease_s)
-        return login, self._session
-
-    def start(self, order: Mapping[str, Any]) -> dict[str, Any]:
-        """Uploads the agent, sends it the configuration `order`, and returns its reply.
-
-        If the agent replies with an error, raises that error with the machine's name as a prefix. Raises `ClusterError`
-        if the agent does not start.
-        """
-        assert self._session is not None, "logged in"
-        self._has_files |= order["do"] == "run"
-        try:
-            return _handshake(self._session, self._program + encode(order))
-        except SplitbrainError as problem:
-            self.hang_up()
-            raise type(problem)(f"{self.host}: {problem}") from None
-        except OSError as problem:
-            self.hang_up()
-            raise ClusterError(f"{self.host}: cannot start the agent: {problem}") from None
-
-    async def attach(self) -> None:
-        """Connects the `agent` handle to the started agent, until `detach` or the end of the connection."""
-        assert self._session is not None, "started"
-        self.agent.attach(StreamChannel(_Stream(*await asyncio.open_connection(sock=self._session.socket.dup()))))
-
-    async def detach(self) -> None:
-        """Ends the tunnel's connections, and the use of the `agent` handle. The agent keeps running."""
-        self.agent.close()
-        await self.tunnel.close()
-
-    def end(self) -> None:
-        """Undoes all changes on the machine, removes the run's files, and closes the connection. Idempotent. Raises
-        `ClusterError` if the machine does not confirm the cleanup."""
-        try:
-            if self._has_files and not self.stop():
-                self.clean(self._program)
-        except HarnessError as problem:
-            raise ClusterError(
-                f"{problem}. The machine undoes all faults by itself within {self._lease_s:g} s; `splitbrain clean "
-                f"--hosts {self.host}` removes the remaining files"
-            ) from problem
-        finally:
-            self.hang_up()
-        self._has_files = False
-
-    def clean(self, program: bytes) -> list[str]:
-        """Removes what this run and dead runs have left on the machine, and returns it. Raises `SplitbrainError`."""
-        try:
-            self.log_in(program)
-            removed: list[str] = self.start({"do": "clean"})["removed"]
-            self.stop()
-            return removed
-        finally:
-            self.hang_up()
-
-    def hang_up(self) -> None:
-        """Closes the connection, which makes the agent exit. Idempotent."""
-        session, self._session = self._session, None
-        if session is not None:
-            session.close()
-
-    def stop(self) -> bool:
-        """Tells the agent to stop, waits for its exit, and returns whether it has removed everything."""
-        if self._session is None:
-            return False
-        with suppress(OSError):
-            self._session.socket.settimeout(LEAVE_TIMEOUT_S)
-            self._session.socket.sendall(encode({"do": "stop"}))
-            while self._session.socket.recv(CHUNK):  # ssh exits only when its output has been read
-                pass
-        return self._session.exit_status() == 0
-
-
-class _Stream:
-    """A `harness.clusters.agent.protocol.Stream` over a socket."""
-
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader = reader
-        self._writer = writer
-
-    async def read(self) -> bytes:
-        return await self._reader.read(CHUNK)
-
-    async def write(self, data: bytes) -> None:
-        if self._writer.is_closing():
-            raise ConnectionResetError("the stream is closed")
-        self._writer.write(data)
-        await self._writer.drain()
-
-    def close(self) -> None:
-        self._writer.transport.abort()
-
-
-def _handshake(session: Session, request: bytes) -> dict[str, Any]:
-    with suppress(ConnectionError):  # the agent has already exited, and its output explains why
-        # Unlike `sendall`, `send` has its own timeout for each part, so a slow upload succeeds.
-        rest = memoryview(request)
-        while rest:
-            rest = rest[session.socket.send(rest) :]
-    line = session.read_line()
-    if not line:
-        raise ClusterError(_refusal(session.errors()))
-    try:
-        reply = decode(line)
-    except ValueError:
-        raise ClusterError(f"expected the agent's response, but the machine printed: {line[:80]!r}") from None
-    if isinstance(reply.get("error"), dict):
-        raise unpack_error({name: plain_text(text) for name, text in reply["error"].items()})
-    reply["removed"] = [plain_text(one) for one in reply.get("removed", ())]
-    reply["powers"] = {name: why and plain_text(why) for name, why in reply.get("powers", {}).items()}
-    return reply
-
-
-def _refusal(errors: str) -> str:
-    lines = errors.strip().splitlines()
-    last_line = plain_text(lines[-1] if lines else "")[:200]
-    if "sudo" in last_line:
-        return f"{last_line} (the agent needs root: allow this user sudo without a password, or log in as root)"
-    if "python3" in last_line:
-        return f"{last_line} (the agent needs python3 3.11 or later)"
-    return f"the agent exited at startup: {last_line or 'no output'}"
-
-
-# The addresses of the machines, and the experiments that show who reaches them.
-#
-# Each agent listens on a free port of its address. The controller and the other agents try to connect to it. A route in
-# the controller's table would prove nothing, because a default route matches every private address too.
-
-DIRECT_TIMEOUT_S = 2.0
-"""The time for the controller's attempt, which allows for one lost packet. A wrong result only costs speed."""
-
-ANSWER_TIMEOUT_S = 10.0
-"""The time for an agent's attempt. It allows for three lost packets (7 s), because a wrong result may refuse a run."""
-
-_ADVICE = "set 'addresses' to the addresses at which the nodes reach each other"
-
-Dial = Callable[[str, int], Awaitable[socket.socket]]
-
-
-@dataclass(frozen=True, slots=True)
-class Site:
-    """A machine in its network. Its node uses `address`, and its SSH connection comes from `origin`.
-
-    The address `is_guessed` if it is neither given nor the address of the host name.
-    """
-
-    machine: Machine
-    address: str
-    origin: str
-    is_guessed: bool
-
-
-@dataclass(frozen=True, slots=True)
-class Reach:
-    """Why the controller cannot connect to a machine's address by itself, and why other machines cannot. None if they
-    can."""
-
-    direct: str | None
-    peers: str | None
-
-
-def locate_site(machine: Machine, program: bytes, given: str | None) -> Site:
-    """Logs in to a machine. Its default address is the one at which the connection arrives, which is the private one
-    behind address translation or a jump host. Raises `SplitbrainError`."""
-    login, session = machine.log_in(program)
-    if given:
-        return Site(machine, given, session.origin, is_guessed=False)
-    named = _looked_up(login.host_name)
-    address = session.arrival if _ipv4(session.arrival) else next(iter(named), None)
-    if address is None:
-        raise ClusterError(f"{machine.host}: no IPv4 address of the machine is known: {_ADVICE}")
-    return Site(machine, address, session.origin, is_guessed=address not in named)
-
-
-def check_site(site: Site, sites: Collection[Site]) -> None:
-    """Raises `UsageError` if a machine cannot form a cluster with the other `sites`."""
-    host, address = site.machine.host, _ipv4(site.address)
-    for other in sites:
-        if other is site:
-            continue
-        if other.address == site.address:
-            raise UsageError(f"{host} has the same address as {other.machine.host}, {site.address}: {_ADVICE}")
-        if address and address.is_loopback:
-            raise UsageError(f"{host} has the address {address}, which no other machine can reach: {_ADVICE}")
-        if other.address == site.origin:
-            raise UsageError(
-                f"the connection to {host} comes from {other.machine.host} ({other.address}), so a partition would cut "
-                "it, too: neither the machine that runs splitbrain nor a jump host may be a node"
-            )
-
-
-async def survey_routes(site: Site, sites: Collection[Site]) -> Reach:
-    """Tries to reach a machine from the controller, through its agent, and from the other `sites`. All agents must be
-    attached. Raises `ClusterError` if clients have no way to reach the machine."""
-    agent, addresses = site.machine.agent, {one.address for one in sites}
-    port, word = await agent.call("tunnel.open_beacon", site.address)
-
-    async def dial_from_outside(address: str, port: int) -> socket.socket:
-        connected = await dial(address, port)
-        if (source := connected.getsockname()[0]) in addresses - {address}:
-            connected.close()
-            raise ConnectionError(f"a partition would cut off its connections, which come from {source}")
-        return connected
-
-    async def attempt(dial: Dial, timeout_s: float = ANSWER_TIMEOUT_S) -> str | None:
-        try:
-            async with asyncio.timeout(timeout_s):
-                with await dial(site.address, port) as connected:
-                    heard = await asyncio.get_running_loop().sock_recv(connected, len(word))
-        except TimeoutError:
-            return f"no answer within {timeout_s:g} s"
-        except OSError as problem:
-            return plain_text(problem).removeprefix(f"{site.address}:{port}: ")
-        return None if heard == word.encode() else "another machine has that address"
-
-    others = [other.machine for other in sites if other is not site]
-    direct, *answers = await asyncio.gather(
-        attempt(dial_from_outside, DIRECT_TIMEOUT_S), *(attempt(other.tunnel.dial) for other in others)
-    )
-    if direct and (reason := await attempt(site.machine.tunnel.dial)):
-        raise ClusterError(
-            f"{site.machine.host}: clients cannot reach {site.address}, neither from this machine ({direct}) nor "
-            f"through SSH ({reason})"
-        )
-    await agent.call("tunnel.close_beacon")
-    cut_off = [f"{other.host} ({reason})" for other, reason in zip(others, answers, strict=True) if reason]
-    detour = f"clients connect through SSH, because this machine cannot reach {site.address}: {direct}"
-    isolation = (
-        f"a test port of {site.address} cannot be reached from {', '.join(cut_off)}; unless a firewall admits only "
-        f"the ports of the system, {_ADVICE}"
-    )
-    return Reach(detour if direct else None, isolation if cut_off else None)
-
-
-def _ipv4(text: str) -> IPv4Address | None:
-    with suppress(ValueError):
-        return IPv4Address(text)
-    return None
-
-
-def _looked_up(name: str) -> list[str]:
-    with suppress(OSError, UnicodeError):  # perhaps only a jump host knows the name
-        return [str(found[4][0]) for found in socket.getaddrinfo(name, None, socket.AF_INET, socket.SOCK_STREAM)]
-    return []
-
 
 _log = logging.getLogger(__name__)
 
@@ -644,56 +366,3 @@ def _on_all[K, R](act: Callable[[K], R], items: Iterable[K]) -> dict[K, R]:
     if errors := list(problems.values()):
         raise type(errors[0])("\n".join(dict.fromkeys(map(str, errors))))
     return results
-
-
-# The files that are uploaded to a remote machine: a zip archive of Python files, and a bootstrap script. The script
-# unpacks the archive and starts the agent.
-
-
-_AGENT_MODULES = ("clusters/process/nodes", "clusters/ssh/agent", "clusters/ssh/tunnel")
-"""What an SSH agent needs beyond the modules of every agent."""
-
-_BOOT = """
-import sys
-if sys.version_info < (3, 11):
-    print('{"error": {"class": "Unsupported", "message": "its python3 is %d.%d, and at least 3.11 is needed"}}'
-          % sys.version_info[:2])
-    sys.exit(1)
-import io, json, os, zipfile
-run, size, data = sys.argv[1], int(sys.argv[2]), bytearray()
-while len(data) < size:
-    more = os.read(0, min(size - len(data), 1 << 20))
-    if not more:
-        sys.exit(1)
-    data += more
-try:
-    if os.geteuid():
-        raise OSError(0, "its agent must run as root: log in as root, or with sudo")
-    top = "/var/lib/splitbrain"
-    os.makedirs(top, 0o700, exist_ok=True)
-    found = os.lstat(top)
-    if found.st_uid or found.st_mode & 0o170022 != 0o040000:
-        raise OSError(0, top + " is not a directory that only root can write to: inspect it and remove it")
-    place = os.path.join(top, run)
-    os.makedirs(place, 0o755, exist_ok=True)
-    zipfile.ZipFile(io.BytesIO(data)).extractall(os.path.join(place, "program"))
-except OSError as problem:
-    print(json.dumps({"error": {"class": "ClusterError", "message": problem.strerror or str(problem)}}))
-    sys.exit(1)
-sys.path.insert(0, os.path.join(place, "program"))
-from splitbrain.harness.clusters.ssh.agent import main
-sys.exit(main(run))
-"""
-
-
-def pack_agent(packages: Sequence[str] = ()) -> bytes:
-    """Returns an archive of the agent, the node runtime and `packages`. Raises `ClusterError` if a package is
-    missing."""
-    return remote.zip_archive(remote.agent_sources(*_AGENT_MODULES) | context_files(packages))
-
-
-def boot_command(run: str, size: int, *, sudo: bool) -> str:
-    """Returns the shell command that starts the agent. The command first reads a zip archive of `size` bytes from
-    standard input."""
-    words = ["python3", "-I", "-S", "-c", _BOOT, run, str(size)]
-    return shlex.join(["exec", *(["sudo", "-n", "--"] if sudo else []), *words])

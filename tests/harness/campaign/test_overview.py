@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.campaign.coverage import advice, describe_gap
+from splitbrain.harness.campaign.caveats import advice
+from splitbrain.harness.campaign.gaps import describe_gap
 from splitbrain.harness.campaign.summary import listed_failures
 from splitbrain.harness.search.candidates import Outcome
 from splitbrain.harness.search.experiments import Attempt, FaultCount, Place, PlaceKind

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.units import size_bytes
-from splitbrain.harness.campaign.coverage import Coverage, with_own_options
+from splitbrain.harness.campaign.caveats import with_own_options
+from splitbrain.harness.campaign.coverage import Coverage
 from splitbrain.harness.plans import plan
 from splitbrain.harness.search.candidates import TOO_HARSH
 from splitbrain.reports.serve.campaigns import Campaigns

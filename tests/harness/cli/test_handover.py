@@ -15,7 +15,7 @@ from splitbrain.harness.documents.run_files import CoreLine, SimulationDocument
 from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.plans import stored
 from splitbrain.harness.plans.experiment import resolve
-from splitbrain.harness.replay import differences, export, snapshots
+from splitbrain.harness.replay import differences, importing, snapshots
 from tests.harness.cli.conftest import Splitbrain
 from tests.harness.documents.declared import assert_declared
 from tests.support import images
@@ -92,9 +92,9 @@ def test_included_files_replace_different_ones(
     recorded: Recorded, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     recorded.compile_library(500)
-    monkeypatch.setattr(export, "_has_contents", lambda *_: False)  # as on a machine with another C library
-    run = export.unpack(recorded.home.with_name("full.zip"), tmp_path).run
-    with export.with_imported_files(run):
+    monkeypatch.setattr(importing, "_has_contents", lambda *_: False)  # as on a machine with another C library
+    run = importing.unpack(recorded.home.with_name("full.zip"), tmp_path).run
+    with importing.with_imported_files(run):
         replay = execute(resolve(stored.read_plan(run)), tmp_path, with_replay=False).folder
     assert differences.explain_difference(run, replay) is None
     loaded = [path for path, file in json.loads(replay.inputs.read_text())["files"].items() if file["kind"] == "binary"]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.basics.errors import ClusterError
-from splitbrain.harness.clusters.ssh import agent, cluster
+from splitbrain.harness.clusters.ssh import agent, upload
 
 APT = """#!/bin/sh
 echo "$RUNLEVEL $*" >> {notes}
@@ -22,26 +22,26 @@ esac
 
 
 def test_the_agent_needs_nothing_but_the_standard_library(tmp_path: Path) -> None:
-    zipfile.ZipFile(io.BytesIO(cluster.pack_agent())).extractall(tmp_path)
+    zipfile.ZipFile(io.BytesIO(upload.pack_agent())).extractall(tmp_path)
     program = (
         f"import sys; sys.path.insert(0, {str(tmp_path)!r}); "
         "from splitbrain.harness.clusters.ssh import agent; print(agent.__file__)"
     )
     done = subprocess.run([sys.executable, "-I", "-S", "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout.startswith(str(tmp_path))
-    assert cluster.pack_agent() == cluster.pack_agent(), "the same bytes for the same files"
+    assert upload.pack_agent() == upload.pack_agent(), "the same bytes for the same files"
 
 
 def test_an_old_python_is_told_so(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "version_info", (3, 9, 2))
     with pytest.raises(SystemExit):
-        exec(cluster._BOOT, {})
+        exec(upload._BOOT, {})
     assert "python3 is 3.9, and at least 3.11" in json.loads(capsys.readouterr().out)["error"]["message"]
 
 
 def test_the_command_is_one_word_after_the_other_to_any_shell() -> None:
     said = subprocess.run(
-        ["sh", "-c", cluster.boot_command("0123456789", 7, sudo=True).replace("exec sudo -n --", "printf '%s\\0'", 1)],
+        ["sh", "-c", upload.boot_command("0123456789", 7, sudo=True).replace("exec sudo -n --", "printf '%s\\0'", 1)],
         capture_output=True,
         check=True,
     ).stdout.split(b"\0")

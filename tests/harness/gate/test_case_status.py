@@ -10,7 +10,8 @@ from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, Violati
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.gate import recheck as gate_recheck
 from splitbrain.harness.gate.baseline import Accepted
-from splitbrain.harness.gate.case import ERRORS_MAX, CaseStatus
+from splitbrain.harness.gate.case import CaseStatus
+from splitbrain.harness.gate.case_runs import ERRORS_MAX
 from splitbrain.harness.gate.claims_file import Case
 from splitbrain.harness.gate.plans import PlannedRun, Purpose
 from splitbrain.harness.gate.recheck import Recheck, State

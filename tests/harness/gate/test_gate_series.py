@@ -10,12 +10,12 @@ import pytest
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun
 from splitbrain.harness.gate.baseline import Accepted
-from splitbrain.harness.gate.case import Experiments
 from splitbrain.harness.gate.claims_file import load
 from splitbrain.harness.gate.memory import Memory
 from splitbrain.harness.gate.plans import Purpose
 from splitbrain.harness.gate.scheduler import Settings, status_of
 from splitbrain.harness.gate.series import plan_to_execute, series_of
+from splitbrain.harness.gate.tried import Experiments
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.search.chooser import Chooser
 from tests.harness.gate.observed import observed

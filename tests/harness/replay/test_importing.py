@@ -13,7 +13,7 @@ import pytest
 
 from splitbrain.harness.basics.errors import SplitbrainError, UsageError
 from splitbrain.harness.plans.inputs import CACHED_BYTES_MIN, describe_file, sha256
-from splitbrain.harness.replay import export as replay_export
+from splitbrain.harness.replay import exported_files, importing
 from splitbrain.harness.secrets.confidential import Confidential
 from tests.support.tiers import examples
 
@@ -65,7 +65,7 @@ def special(name: str, kind: int) -> zipfile.ZipInfo:
 )
 def test_what_is_refused_leaves_nothing(tmp_path: Path, inputs: Any, more: Any, message: str) -> None:
     with pytest.raises(UsageError, match=message):
-        replay_export.unpack(export(tmp_path, inputs, more), tmp_path / "runs")
+        importing.unpack(export(tmp_path, inputs, more), tmp_path / "runs")
     assert [path.name for path in tmp_path.rglob("*") if not path.is_dir()] == ["run.zip"]
 
 
@@ -73,7 +73,7 @@ def test_no_file_is_written_through_a_link(tmp_path: Path) -> None:
     (outside := tmp_path / "outside").mkdir()
     links = {"/project/a": str(outside), "/project/b": str(outside), "/project/b/c": "/project/d", "/project/e": "/etc"}
     file = export(tmp_path, {"files": {"/project/a/x": FILE}, "links": links, "directories": ["/project/b/y"]})
-    run = replay_export.unpack(file, tmp_path / "runs").run
+    run = importing.unpack(file, tmp_path / "runs").run
     assert not list(outside.iterdir())
     assert (run.files / "project/a/x").read_bytes() == CONTENT
     assert all(path.resolve().is_relative_to(run.files) for path in run.files.rglob("*"))
@@ -88,7 +88,7 @@ def test_damaged_bytes_give_a_message(tmp_path: Path) -> None:
         damaged[rng.randrange(len(whole))] = rng.randrange(256)
         (tmp_path / "run.zip").write_bytes(damaged)
         try:
-            replay_export.unpack(tmp_path / "run.zip", tmp_path / f"runs-{rng.random()}")
+            importing.unpack(tmp_path / "run.zip", tmp_path / f"runs-{rng.random()}")
         except SplitbrainError:
             refused += 1
     assert refused > 30
@@ -121,7 +121,7 @@ def test_files_that_seem_to_hold_secrets(tmp_path: Path, name: str, text: str, i
     (tmp_path / name).write_text(text)
     file = describe_file(str(tmp_path / name), [str(tmp_path)])
     assert (
-        file and bool(replay_export.reason_to_omit(str(tmp_path / name), file, Confidential(), tmp_path)) is is_secret
+        file and bool(exported_files.reason_to_omit(str(tmp_path / name), file, Confidential(), tmp_path)) is is_secret
     )
 
 

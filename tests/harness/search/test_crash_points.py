@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.campaign.coverage import counted_points, coverage_rows, crash_points
+from splitbrain.harness.campaign.account_document import counted_points, crash_points
+from splitbrain.harness.campaign.coverage import coverage_rows
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.documents.campaign import CrashPoints
 from splitbrain.harness.gate.plans import Stated

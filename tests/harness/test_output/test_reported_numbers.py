@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.system import Finished
-from splitbrain.harness.gate import baseline, case
+from splitbrain.harness.gate import baseline, case_runs
 from splitbrain.harness.gate.memory import _new_failures
 from tests.harness.test_output.baselines import Checked, Gate, checked
 from tests.harness.test_output.test_accepted_messages import failing
@@ -97,7 +97,7 @@ def test_an_update_makes_more_runs_to_see_whether_a_value_is_constant(tmp_path: 
     gate, twice = Gate(tmp_path), failing("order 7 was charged 2 times")
 
     def wanted(*runs: Checked) -> int:
-        return case.runs_wanted_for_claim(gate.in_progress(runs, [], collects=True))
+        return case_runs.runs_wanted_for_claim(gate.in_progress(runs, [], collects=True))
 
     assert [wanted(*[twice] * count) for count in (1, 4, 5)] == [1, 1, 0]
     assert wanted(twice, failing("order 7 was charged 3 times")) == 0

@@ -10,7 +10,7 @@ from splitbrain.harness.batch.evidence import evidence
 from splitbrain.harness.batch.failure_identity import Judged, JudgedRun, KnownFailure, Violation
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.system import Finished
-from splitbrain.harness.gate import case
+from splitbrain.harness.gate import case_runs
 from splitbrain.harness.gate import recheck as gate_recheck
 from splitbrain.harness.gate.baseline import Acceptance, Accepted
 from splitbrain.harness.gate.memory import _new_failures
@@ -92,9 +92,13 @@ def test_a_crash_without_an_error_gets_a_warning(tmp_path: Path, line: str, has_
 
 def test_an_update_makes_more_runs_to_see_a_word_vary(tmp_path: Path) -> None:
     gate, runs = Gate(tmp_path), [failing(f"user {name} is lost") for name in NAMES]
-    wanted = [case.runs_wanted_for_claim(gate.in_progress(runs[:count], [], collects=True)) for count in (1, 2, 4, 5)]
+    wanted = [
+        case_runs.runs_wanted_for_claim(gate.in_progress(runs[:count], [], collects=True)) for count in (1, 2, 4, 5)
+    ]
     assert wanted == [1, 1, 1, 0]
-    assert case.runs_wanted_for_claim(gate.in_progress(runs[:2] * 2, [], collects=True)) == 0, "these values repeat"
+    assert case_runs.runs_wanted_for_claim(gate.in_progress(runs[:2] * 2, [], collects=True)) == 0, (
+        "these values repeat"
+    )
     [entry] = gate.baseline_of(runs[:5])
     assert (entry.message, entry.rate) == ("user #{word} is lost", (5, 5))
     assert [failure.message for failure in _new_failures(gate.status(runs, [], collects=True))] == [entry.message]

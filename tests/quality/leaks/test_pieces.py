@@ -16,7 +16,7 @@ from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Type
 from splitbrain.harness.native import Recorder
 from splitbrain.harness.plans.inputs import File
-from splitbrain.harness.replay.export import reason_to_omit
+from splitbrain.harness.replay.exported_files import reason_to_omit
 from splitbrain.harness.secrets.confidential import Confidential
 from tests.quality.leaks import search
 from tests.support import forking

@@ -19,8 +19,7 @@ from splitbrain.harness.plans import plan as plans
 from splitbrain.harness.plans import stored as plans_stored
 from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.plan import Plan
-from splitbrain.harness.replay import differences
-from splitbrain.harness.replay import export as replay_export
+from splitbrain.harness.replay import differences, importing
 from splitbrain.harness.replay.export import export
 from splitbrain.harness.running.admission import admit
 from splitbrain.harness.running.outcome import Outcome
@@ -72,8 +71,8 @@ def everything(path: Path) -> bytes:
 
 
 def replayed(file: Path, root: Path) -> tuple[RunFolder, Outcome]:
-    run = replay_export.unpack(file, root).run
-    with replay_export.with_imported_files(run):
+    run = importing.unpack(file, root).run
+    with importing.with_imported_files(run):
         return run, execute(resolve(plans.load(run.plan)), root, with_replay=False)
 
 

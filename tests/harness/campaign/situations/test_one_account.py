@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from splitbrain.harness.campaign import situations, written_claims
-from splitbrain.harness.campaign.coverage import missing_failovers
+from splitbrain.harness.campaign.caveats import missing_failovers
 from splitbrain.harness.campaign.results import document
 from splitbrain.harness.campaign.situations import situation_table
 from splitbrain.harness.campaign.surprises import distinct_surprises
