@@ -216,6 +216,25 @@ class WorkerPool(Pool):
         return max(process.process_trees_cpu_s([worker.pid for worker in self._workers]) - reported_s, 0)
 
 
+class LastingPool(WorkerPool):
+    """A pool whose workers outlast a `with` block that leaves them idle, until `close` is called.
+
+    Starting a worker costs as much as a short run. The workers keep the directory and the variables of their start.
+    """
+
+    def __enter__(self) -> Self:
+        return self if self._folder else super().__enter__()
+
+    def __exit__(
+        self, _type: type[BaseException] | None, _value: BaseException | None, _tb: TracebackType | None
+    ) -> None:
+        if self.busy:
+            self.close()
+
+    def close(self) -> None:
+        super().__exit__(None, None, None)
+
+
 class _Worker:
     def __init__(self, folder: str | None, *, shares_path: bool) -> None:
         ours, theirs = socketpair()

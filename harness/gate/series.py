@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections import defaultdict, deque
-from collections.abc import Collection, Generator, Iterator, Sequence
+from collections.abc import Collection, Generator, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count, islice, zip_longest
 from pathlib import Path
@@ -24,7 +24,7 @@ from splitbrain.harness.gate.case_runs import (
     owed_families,
     runs_wanted_for_claim,
 )
-from splitbrain.harness.gate.claims_file import SEEDS
+from splitbrain.harness.gate.claims_file import SEEDS, Case
 from splitbrain.harness.gate.plans import PlannedRun, Purpose, Stated, stated_by
 from splitbrain.harness.gate.recheck import Recheck
 from splitbrain.harness.observers.live_checks import watched_claims
@@ -469,15 +469,18 @@ def series_of(standings: Sequence[CaseStatus]) -> list[Series]:
 
 
 def _groups(standings: Sequence[CaseStatus]) -> list[list[CaseStatus]]:
-    """Groups the cases that would have the same runs. One that stops its runs early does not share them."""
-    grouped: dict[object, list[CaseStatus]] = {}
+    grouped: dict[Hashable, list[CaseStatus]] = {}
     for standing in standings:
-        case = standing.case
-        stated = stated_by(case)
-        freedom = stated and (stated.fields, stated.fixes_faults, case.expect.measures_time, case.is_sampled)
-        stopper = case.name if case.plan.stop_on_violation else None
-        grouped.setdefault((case.plan.to_yaml(), case.is_regression, freedom, stopper), []).append(standing)
+        grouped.setdefault(kind_of_runs(standing.case), []).append(standing)
     return list(grouped.values())
+
+
+def kind_of_runs(case: Case) -> Hashable:
+    """Returns what is equal for cases with the same runs. One that stops its runs early does not share them."""
+    stated = stated_by(case)
+    freedom = stated and (stated.fields, stated.fixes_faults, case.expect.measures_time, case.is_sampled)
+    stopper = case.name if case.plan.stop_on_violation else None
+    return case.plan.to_yaml(), case.is_regression, freedom, stopper
 
 
 # Decides whether a run of a gate ends its load at the first violation.

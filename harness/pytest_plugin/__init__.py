@@ -41,7 +41,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     group.addoption(
         "--splitbrain-runs", metavar="DIR", default="runs", help="Directory for failed runs (default: runs)."
     )
-    group.addoption("--splitbrain-budget", metavar="TIME", default=None, help="Time limit per claim, such as 60s.")
+    group.addoption("--splitbrain-budget", metavar="TIME", default=None, help="Time limit per plan, such as 60s.")
     group.addoption("--splitbrain-baseline", metavar="FILE", default=None, help="File of accepted violations.")
     group.addoption(
         "--splitbrain-cluster", metavar="NAME", help="Cluster of the fixtures, such as docker. Overrides the marker."

@@ -19,6 +19,8 @@ from splitbrain.harness.pytest_plugin import fitted_to_terminal
 if TYPE_CHECKING:
     from _pytest._code.code import TerminalRepr, TracebackStyle
 
+    from splitbrain.harness.pytest_plugin.claim_tests import ClaimRuns
+
 
 class _NodeArguments(TypedDict):
     name: str
@@ -28,6 +30,8 @@ class _NodeArguments(TypedDict):
 class ClaimsFile(pytest.File):
     """A pytest collector for a claims file. An invalid file causes the same error message as in `splitbrain lint`."""
 
+    _runs: ClaimRuns | None = None
+
     def collect(self) -> Iterator[pytest.Item]:
         try:
             cases = claims_file.load(self.path, prepare=self._prepared)
@@ -35,6 +39,18 @@ class ClaimsFile(pytest.File):
             raise self.CollectError(str(mistake)) from None
         for case in cases:
             yield ClaimItem.from_parent(self, name=case.name, case=case, cases_of_file=cases)
+
+    def test(self, item: ClaimItem) -> None:
+        from splitbrain.harness.pytest_plugin.claim_tests import ClaimRuns
+
+        if self._runs is None:
+            own = (one for one in self.session.items if isinstance(one, ClaimItem) and one.parent is self)
+            self._runs = ClaimRuns([one for one in own if not one.may_be_skipped])
+        self._runs.test(item)
+
+    def teardown(self) -> None:
+        if self._runs:
+            self._runs.stop_workers()
 
     def _prepared(self, plan: Plan) -> Plan:
         """Asks the running system, on whose answers the cases of `default-claims` depend."""
@@ -55,10 +71,13 @@ class ClaimItem(pytest.Item):
         self.case = case
         self.cases_of_file = cases_of_file or [case]
 
-    def runtest(self) -> None:
-        from splitbrain.harness.pytest_plugin.claim_tests import run_case
+    @property
+    def may_be_skipped(self) -> bool:
+        return any(marker.name in ("skip", "skipif", "xfail") for marker in self.iter_markers())
 
-        run_case(self)
+    def runtest(self) -> None:
+        assert isinstance(self.parent, ClaimsFile)
+        self.parent.test(self)
 
     def repr_failure(
         self, excinfo: pytest.ExceptionInfo[BaseException], *more: TracebackStyle | None, **still: TracebackStyle | None

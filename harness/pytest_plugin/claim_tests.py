@@ -1,8 +1,8 @@
 """The tests that execute in the user's own session: claims files, and those with `run_test` or `cluster`."""
 
 import os
-import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import date
 from itertools import starmap
@@ -19,16 +19,18 @@ from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.failure_identity import JudgedRun
 from splitbrain.harness.batch.judged_run import Job, Keep
-from splitbrain.harness.batch.pool import local_processors
+from splitbrain.harness.batch.pool import LastingPool, local_processors
 from splitbrain.harness.batch.runner import runner_for
 from splitbrain.harness.contracts.checker import Expectation
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.documents.gate import CaseDocument
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.gate import baseline, document, scheduler, wording
+from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.gate.claims_file import Case
 from splitbrain.harness.gate.memory import Memory
 from splitbrain.harness.gate.recheck import State
+from splitbrain.harness.gate.series import kind_of_runs
 from splitbrain.harness.plans import stored
 from splitbrain.harness.plans.admission import refuse_unused_options
 from splitbrain.harness.plans.claims import claims_of
@@ -40,17 +42,41 @@ from splitbrain.harness.running.run import prepare
 from splitbrain.harness.running.starting import RunningSystem
 
 
-def run_case(item: ClaimItem) -> None:
-    """Runs the case. Raises `ClaimFailed` for any verdict other than a pass, including an inconclusive verdict."""
-    settings = _settings(item)
-    try:
-        prepared = _prepared(item, settings.runs_root)
-    except (UsageError, HarnessError) as problem:
-        raise ClaimFailed(f"{item.case.where}: {problem}") from problem
-    began = time.monotonic()
-    with invocation.attributed_to_pytest():
-        standings = scheduler.run_cases([prepared], settings)
-    found = document.document(item.case.file, standings, settings.accepted, settings.today, time.monotonic() - began)
+class ClaimRuns:
+    """Makes the runs for the selected tests of one claims file. As in a gate, cases with the same plan share them."""
+
+    def __init__(self, selected: Sequence[ClaimItem]) -> None:
+        is_distributed = bool(os.environ.get("PYTEST_XDIST_WORKER"))  # a worker cannot tell which tests it will get
+        self._pool = LastingPool(1 if is_distributed else local_processors())
+        self._waiting = {} if is_distributed else {item: kind_of_runs(item.case) for item in selected}
+        self._decided: dict[ClaimItem, tuple[CaseStatus, scheduler.Settings]] = {}
+
+    def test(self, item: ClaimItem) -> None:
+        """Raises `ClaimFailed` for any verdict other than a pass, including an inconclusive verdict."""
+        if item not in self._decided:
+            self._decide(item)
+        _report(item, *self._decided.pop(item))
+
+    def stop_workers(self) -> None:
+        self._pool.close()
+
+    def _decide(self, item: ClaimItem) -> None:
+        settings, kind = _settings(item, self._pool), self._waiting.pop(item, None)
+        try:
+            cases = {item: _prepared(item, settings.runs_root)}
+        except (UsageError, HarnessError) as problem:
+            raise ClaimFailed(f"{item.case.where}: {problem}") from problem
+        for other in [other for other, its_kind in self._waiting.items() if its_kind == kind]:
+            del self._waiting[other]
+            with suppress(UsageError, HarnessError):  # its own test will report that
+                cases[other] = _prepared(other, settings.runs_root)
+        with invocation.attributed_to_pytest():
+            standings = scheduler.run_cases(list(cases.values()), settings)
+        self._decided |= {one: (standing, settings) for one, standing in zip(cases, standings, strict=True)}
+
+
+def _report(item: ClaimItem, standing: CaseStatus, settings: scheduler.Settings) -> None:
+    found = document.document(item.case.file, [standing], settings.accepted, settings.today, standing.wall_s)
     [case] = found["cases"]
     for name in ("runs", "clean", "bound"):
         item.user_properties.append((name, case[name]))
@@ -78,14 +104,15 @@ def _prepared(item: ClaimItem, runs_root: Path) -> Case:
     return replace(item.case, plan=plan.model_copy(update={"target": prepare(experiment, runs_root).plan.target}))
 
 
-def _settings(item: ClaimItem) -> scheduler.Settings:
+def _settings(item: ClaimItem, pool: LastingPool) -> scheduler.Settings:
     option = item.config.getoption
     budget, known = option("--splitbrain-budget"), option("--splitbrain-baseline")
     runs_root = Path(option("--splitbrain-runs"))
     return scheduler.Settings(
         runs_root=runs_root,
         memory=Memory(runs_root, item.path, item.cases_of_file),
-        workers=1 if os.environ.get("PYTEST_XDIST_WORKER") else local_processors(),
+        workers=pool.count,
+        pool=lambda _count: pool,
         budget_s=float("inf") if budget is None else duration_s(budget),
         accepted=baseline.load(Path(known), item.cases_of_file) if known else (),
         today=date.today(),

@@ -55,6 +55,43 @@ def test_every_claim_is_a_test_at_its_line_that_tells_its_counterexample(
     assert 'name="clean" value="2"' in junit
 
 
+COUNTING = """
+import pytest
+
+from splitbrain.harness.batch import pool
+from splitbrain.harness.gate import scheduler
+
+
+def pytest_collection_modifyitems(items):
+    next(item for item in items if item.name == "skipped").add_marker(pytest.mark.skip)
+
+
+def pytest_configure():
+    run_cases, start_python = scheduler.run_cases, pool._start_python
+    scheduler.run_cases = lambda cases, *more: print("gate:", *(c.name for c in cases)) or run_cases(cases, *more)
+    pool._start_python = lambda *arguments: print("worker") or start_python(*arguments)
+    pool.local_processors = lambda: 1
+"""
+
+
+@pytest.mark.system
+def test_the_selected_claims_share_their_runs_and_workers(tmp_path: Path, run_pytest: Pytest) -> None:
+    (tmp_path / "conftest.py").write_text(COUNTING)
+    (tmp_path / "store.claims.yaml").write_text("""
+        defaults: {workload: register, nodes: 3, time: 2s, seeds: 1}
+        claims:
+          - {id: first, target: raft, expect: linearizable}
+          - {id: longer, target: raft, expect: linearizable, time: 3s}
+          - {id: second, target: raft, expect: sequential}
+          - {id: skipped, target: raft, expect: no-crash}
+          - {id: other, target: raft, expect: availability}
+    """)
+    done = run_pytest("-s", "-k", "not other")
+    assert "3 passed, 1 skipped, 1 deselected" in done.stdout, done.stdout + done.stderr
+    assert re.findall(r"gate: (.*)", done.stdout) == ["first second", "longer"]
+    assert done.stdout.count("worker") == 1
+
+
 @pytest.mark.long
 def test_one_claim_can_be_chosen_and_a_mistake_is_an_error_of_the_collection(
     tmp_path: Path, run_pytest: Pytest
