@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.basics.files import write
 from splitbrain.harness.basics.outline import Block, Chart, Outline, Row, Section, Table
 from splitbrain.harness.basics.verdict import Verdict
+from splitbrain.harness.contracts.checker import anomaly_of
 from splitbrain.harness.documents.commands import CheckDocument
-from splitbrain.harness.documents.run import anomaly_of
 from splitbrain.harness.explaining.subject import subject_of
 from splitbrain.reports import figures
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop

@@ -15,7 +15,7 @@ from splitbrain import __version__
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.json_types import Json, JsonObject
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, anomaly_of
 from splitbrain.harness.documents import reading
 from splitbrain.harness.documents.run import (
     ClaimDocument,
@@ -24,7 +24,6 @@ from splitbrain.harness.documents.run import (
     RunDocument,
     RunStats,
     UnconnectedDocument,
-    anomaly_of,
 )
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.failures.record import Explanation

@@ -24,10 +24,10 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.batch.error_texts import describes, pattern_of, reading_of, reading_of_line
 from splitbrain.harness.batch.longer_runs import Sampled
 from splitbrain.harness.contracts import nemesis
-from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument
+from splitbrain.harness.contracts.checker import Anomaly, AnomalyDocument, anomaly_of
 from splitbrain.harness.contracts.workload import FORMER_NAMES
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.run import ClaimDocument, Finding, RunDocument, anomaly_of, is_about
+from splitbrain.harness.documents.run import ClaimDocument, Finding, RunDocument, is_about
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history.events import COMMAND, CRASH, FAILED_RESTART, Property, properties
 from splitbrain.harness.history.faults import Status

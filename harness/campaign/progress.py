@@ -30,7 +30,7 @@ from splitbrain.harness.search.record import FIRST_RUNS, Essential, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.terminal.output import echo
 from splitbrain.harness.terminal.progress import Ticker, share_and_time_left
-from splitbrain.harness.terminal.show import workload_in_words
+from splitbrain.harness.terminal.run_screen import workload_in_words
 
 # The rows of a campaign's tables as single lines, which are printed while the campaign is still running.
 

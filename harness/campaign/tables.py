@@ -15,7 +15,7 @@ from splitbrain.harness.campaign.situations import NOT_MEASURED, NOT_TESTED, ONL
 from splitbrain.harness.documents.campaign import AccountDocument, CampaignDocument, GapDocument, IsolationRow, LogNote
 from splitbrain.harness.search.profile import Profile
 from splitbrain.harness.search.situations import FAILOVERS
-from splitbrain.harness.terminal import show
+from splitbrain.harness.terminal import run_screen
 
 _ISOLATION_ORDER = (0, 1, 2, 4, 3)
 """The anomalies come last, so that a long list of them does not move another column."""
@@ -160,7 +160,7 @@ def details(found: CampaignDocument) -> Iterator[Section]:
         Section("confidence", [_claims(found)], caption=Span(_ABOUT_CONFIDENCE, detail=Detail.PAGE), id="confidence"),
         Section("known limits", limits),
         Section("amplification under faults", requests, verbose_max=NAMES_MAX),
-        show.never_hit(found["never_hit"]),
+        run_screen.never_hit(found["never_hit"]),
         Section("errors that were logged only under faults", notes, verbose_max=NAMES_MAX),
         *_measurements(found),
     ]

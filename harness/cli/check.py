@@ -1,29 +1,25 @@
-"""The work of `splitbrain check`, which rechecks a saved run or checks a history file against a model."""
+"""The work of `splitbrain check`, which rechecks a saved run or checks a history file against a model.
+
+Whatever only a run needs is imported late, because that takes longer than checking a large history.
+"""
 
 import json
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 from splitbrain.harness.basics import plugins
-from splitbrain.harness.basics.errors import HistoryError, UnknownName, UsageError
+from splitbrain.harness.basics.errors import HistoryError, PlanError, UnknownName, UsageError
 from splitbrain.harness.basics.options import Option
 from splitbrain.harness.basics.outline import Detail, Outline, Row, Section, Span
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.units import duration_s, size_bytes
 from splitbrain.harness.cli.history import history_of, is_run, model_and_level, print_notes, reading_notes
-from splitbrain.harness.cli.plan_options import options_of
 from splitbrain.harness.contracts import workload
-from splitbrain.harness.contracts.checker import Budget, Checker, Result
-from splitbrain.harness.documents.run import anomaly_of
-from splitbrain.harness.documents.run_directory import RunFolder
+from splitbrain.harness.contracts.checker import Budget, Checker, Result, anomaly_of
 from splitbrain.harness.history.history import History
-from splitbrain.harness.plans import plan as plans
-from splitbrain.harness.plans.experiment import resolve, secrets_of
-from splitbrain.harness.secrets.masks import Masks
-from splitbrain.harness.secrets.restoring import masked_again, unmasked_logs
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.verdicts import models
@@ -34,6 +30,9 @@ if TYPE_CHECKING:
 
 _LISTED_MAX = 5
 """The violations that the terminal lists, and likewise the skipped events."""
+
+
+type _Judged = tuple[Result, models.Concessions | None]
 
 
 class _Options(TypedDict):
@@ -64,9 +63,12 @@ def require_run(path: Path, given: Mapping[str, object]) -> None:
 
 def check_run(path: Path, as_json: bool, *, verbose: bool = False) -> int:
     """Rechecks the claims in a saved run's plan, and returns the exit code."""
+    from splitbrain.harness.documents.run_directory import RunFolder
     from splitbrain.harness.explaining.runs import with_finding
     from splitbrain.harness.failures.terminal import show_run
-    from splitbrain.harness.running.run import conclude  # slow to import, and needed only for runs
+    from splitbrain.harness.plans import plan as plans
+    from splitbrain.harness.plans.experiment import resolve
+    from splitbrain.harness.running.run import conclude
 
     folder = RunFolder.find(path)
     outcome = with_finding(conclude(resolve(plans.load(folder.plan)), folder))
@@ -80,13 +82,11 @@ def check_run(path: Path, as_json: bool, *, verbose: bool = False) -> int:
 def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options]) -> int:
     """Checks a history against a model, and returns the exit code. `given` holds the other command-line options."""
     failed_cas = [f"failed_cas={given['failed_cas']}"] if given["failed_cas"] else []
-    options = options_of([*given["options"], *failed_cas], _declared(model))
-    checker = checker_for(model, given["level"], options)
+    words = [*given["options"], *failed_cas]
+    checker = checker_for(model, given["level"], options_of(words, _declared(model)) if words else {})
     budget = _budget(given["budget"])
     opened = time.monotonic()
     file = history_of(path)
-    run = RunFolder.find(path) if file != path and checker.with_logs else None
-    masks = secrets_of(plans.load(run.plan)).masks if run else Masks({})
     recorded = History.read(file, given["format"], lenient=True)
     whole = independent(recorded, model, given["independent"])
     history = workload.require_flow(whole, given["flow"]) if given["flow"] else whole
@@ -95,13 +95,14 @@ def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options])
     print_notes(file, notes)
     began = time.monotonic()
     budget = replace(budget, seconds=max(0.0, budget.seconds - (began - opened)))  # reading the file uses the budget
-    with unmasked_logs(run.logs if run else None, masks) as logs:
-        checker = checker.with_logs(logs) if logs and checker.with_logs else checker
+
+    def judge(checker: Checker) -> _Judged:
         if given["lenient"]:
-            result, ignored = models.check_leniently(checker, history, budget=budget)
-        else:
-            result, ignored = _strictly(checker, file, whole, history, budget), None
-    result = masked_again(result, masks)
+            return models.check_leniently(checker, history, budget=budget)
+        return _strictly(checker, file, whole, history, budget), None
+
+    reads_logs = file != path and checker.with_logs
+    result, ignored = _with_logs_of_run(path, checker, judge) if reads_logs else judge(checker)
     document: CheckDocument = {
         "verdict": result.verdict.value,
         "model": result.model,
@@ -129,6 +130,43 @@ def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options])
         if report:
             show.console().print(f"  {show.plain(report)}", style="dim", soft_wrap=True)
     return result.verdict.exit_code
+
+
+def _with_logs_of_run(path: Path, checker: Checker, judge: Callable[[Checker], _Judged]) -> _Judged:
+    """Judges with the logs as the nodes wrote them, and masks the run's secrets in the result."""
+    from splitbrain.harness.documents.run_directory import RunFolder
+    from splitbrain.harness.plans import plan as plans
+    from splitbrain.harness.plans.experiment import secrets_of
+    from splitbrain.harness.secrets.restoring import masked_again, unmasked_logs
+
+    run = RunFolder.find(path)
+    masks = secrets_of(plans.load(run.plan)).masks
+    with unmasked_logs(run.logs, masks) as logs:
+        result, ignored = judge(checker.with_logs(logs) if logs and checker.with_logs else checker)
+    return masked_again(result, masks), ignored
+
+
+def options_of(words: Iterable[str], declared: Iterable[Option] = ()) -> dict[str, Any]:
+    """Parses `NAME=VALUE` arguments, in which each value is YAML. Raises `UsageError` for an invalid argument.
+
+    `declared` gives the type of each option.
+    """
+    from splitbrain.harness.basics import yaml_files  # slow to import
+
+    types = {option.name: option.annotation for option in declared}
+    options: dict[str, Any] = {}
+    for word in words:
+        name, separator, value = word.partition("=")
+        name = name.replace("-", "_")
+        if not separator or not name.isidentifier():
+            raise UsageError(f"--option {word!r}: expected NAME=VALUE, such as linearizable_keys=true")
+        try:
+            read = yaml_files.parse(value, name, types.get(name, Any)).value
+        except PlanError as problem:
+            raise UsageError(f"--option {word!r}: the value is not valid YAML ({problem})") from None
+        if repr(options.setdefault(name, read)) != repr(read):
+            raise UsageError(f"--option {name} is given twice, as {options[name]!r} and as {read!r}: give only one")
+    return options
 
 
 def _declared(model: str) -> tuple[Option, ...]:

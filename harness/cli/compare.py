@@ -26,7 +26,7 @@ from splitbrain.harness.search import overload
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.terminal.progress import Overview, prepared_plan, probed_plan
-from splitbrain.harness.terminal.show import nodes_in_words
+from splitbrain.harness.terminal.run_screen import nodes_in_words
 from splitbrain.harness.verdicts.models import LADDER
 
 BEGIN, END = "<!-- compare: table -->", "<!-- compare: end -->"

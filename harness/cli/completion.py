@@ -11,7 +11,6 @@ import click
 from click import Context, Parameter
 from click.shell_completion import CompletionItem, get_completion_class
 
-from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.terminal.output import echo
 
 Complete = Callable[[Context, Parameter, str], list[CompletionItem]]
@@ -54,6 +53,7 @@ def names_with_commas(kind: str) -> Complete:
 def bugs(context: Context, parameter: Parameter, incomplete: str) -> list[CompletionItem]:
     """Completes the value of `--bug` with the planted bugs of the target on the command line."""
     from splitbrain.harness.basics import plugins
+    from splitbrain.harness.contracts.target import Target
 
     # When an option still lacks its value, click leaves the positional arguments unparsed in `args`.
     words = [context.params.get("target"), *(context.params.get("targets") or ()), *context.args]

@@ -103,7 +103,7 @@ def explained(
     from splitbrain.harness.failures.terminal import AttemptsProgress
     from splitbrain.harness.plans import stored
     from splitbrain.harness.replay.importing import with_imported_files
-    from splitbrain.harness.terminal.show import note_other_version
+    from splitbrain.harness.terminal.run_screen import note_other_version
 
     note_other_version(folder)
     plan = stored.read_plan(folder)

@@ -59,7 +59,7 @@ def command(
     from splitbrain.harness.basics.text import printable
     from splitbrain.harness.batch.budget import Budget
     from splitbrain.harness.campaign.results import findings
-    from splitbrain.harness.terminal.show import workload_in_words
+    from splitbrain.harness.terminal.run_screen import workload_in_words
 
     whole = Budget(limit_s(budget), limit_s(cpu_budget))
     name, record = _record(runs_root, campaign)

@@ -22,9 +22,11 @@ def is_run(path: Path) -> bool:
 
 def history_of(path: Path) -> Path:
     """Returns the run's history file if `path` is a run directory. Otherwise returns `path`."""
+    if not (path.is_dir() and is_run(path)):
+        return path
     from splitbrain.harness.documents.run_directory import RunFolder
 
-    return RunFolder.find(path).history if path.is_dir() and is_run(path) else path
+    return RunFolder.find(path).history
 
 
 def model_and_level(path: Path, model: str | None, level: str | None) -> tuple[str | None, str | None]:

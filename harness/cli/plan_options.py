@@ -1,7 +1,7 @@
 """Conversion of command-line options into plans, ssh hosts and checker options."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -9,7 +9,6 @@ from pydantic import ValidationError
 
 from splitbrain.harness.basics import plugins, yaml_files
 from splitbrain.harness.basics.errors import PlanError, UsageError
-from splitbrain.harness.basics.options import Option
 from splitbrain.harness.basics.text import no_such, printable
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.plans import inputs, syntax
@@ -196,24 +195,3 @@ def _inline_yaml(text: str) -> Any:
             f"invalid --expect {text!r} ({problem}); "
             "expected a name, or inline YAML such as {availability: {min: 0.99}}"
         ) from None
-
-
-def options_of(words: Iterable[str], declared: Iterable[Option] = ()) -> dict[str, Any]:
-    """Parses `NAME=VALUE` arguments, in which each value is YAML. Raises `UsageError` for an invalid argument.
-
-    `declared` gives the type of each option.
-    """
-    types = {option.name: option.annotation for option in declared}
-    options: dict[str, Any] = {}
-    for word in words:
-        name, separator, value = word.partition("=")
-        name = name.replace("-", "_")
-        if not separator or not name.isidentifier():
-            raise UsageError(f"--option {word!r}: expected NAME=VALUE, such as linearizable_keys=true")
-        try:
-            read = yaml_files.parse(value, name, types.get(name, Any)).value
-        except PlanError as problem:
-            raise UsageError(f"--option {word!r}: the value is not valid YAML ({problem})") from None
-        if repr(options.setdefault(name, read)) != repr(read):
-            raise UsageError(f"--option {name} is given twice, as {options[name]!r} and as {read!r}: give only one")
-    return options

@@ -86,7 +86,7 @@ def command(
     from splitbrain.harness.basics.units import duration_s
     from splitbrain.harness.documents.run_directory import RunFolder
     from splitbrain.harness.replay import importing
-    from splitbrain.harness.terminal.show import note_other_version
+    from splitbrain.harness.terminal.run_screen import note_other_version
 
     if trace and until is not None:
         raise click.UsageError("--trace and --until cannot be combined")
@@ -207,7 +207,7 @@ def _is_shown(failure: KnownFailure, outcome: Outcome) -> bool:
 def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence[str], as_json: bool) -> int:
     from splitbrain.harness.plans import stored
     from splitbrain.harness.replay import snapshots
-    from splitbrain.harness.terminal import show
+    from splitbrain.harness.terminal import run_screen
     from splitbrain.harness.terminal.progress import RunProgress
 
     with RunProgress(stored.plan_to_repeat(folder)) as live:
@@ -215,7 +215,7 @@ def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence
     if as_json:
         echo(reading.printed(kept, exit_code=0))
         return 0
-    show.moment(kept)
+    run_screen.moment(kept)
     for node in dict.fromkeys(core_nodes):
         commands = [core.command for core in kept.cores if core.node == node]
         echo("\n  ".join([f"to open the core files of {node}:", *commands]) if commands else f"{node} was not running")

@@ -332,6 +332,12 @@ class AnomalyDocument(TypedDict):
     details: JsonObject
 
 
+def anomaly_of(stored: AnomalyDocument) -> Anomaly:
+    """Reverses `Anomaly.to_json`. A key of another type, which a plugin may have given, becomes a string."""
+    key = None if stored.get("key") is None else str(stored["key"])
+    return Anomaly(stored["type"], stored["message"], tuple(stored.get("ops") or ()), key, stored.get("details") or {})
+
+
 # Every run needs a claim, even one that only measures. Reports must not present its pass as a guarantee.
 
 NO_CLAIM = {"availability": {"min": 0}}

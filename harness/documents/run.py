@@ -367,12 +367,6 @@ class RunDocument(TypedDict):
 # Restores the anomalies of a document.
 
 
-def anomaly_of(stored: AnomalyDocument) -> Anomaly:
-    """Reverses `Anomaly.to_json`. A key of another type, which a plugin may have given, becomes a string."""
-    key = None if stored.get("key") is None else str(stored["key"])
-    return Anomaly(stored["type"], stored["message"], tuple(stored.get("ops") or ()), key, stored.get("details") or {})
-
-
 def is_about(finding: Finding, anomaly: Anomaly) -> bool:
     """Returns whether a finding describes this violation."""
     described = finding["anomaly"], finding["message"], finding["proof"]

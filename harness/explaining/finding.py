@@ -14,9 +14,9 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.errors import UsageError
 from splitbrain.harness.basics.plugins import printed_checker_name
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, anomaly_of
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.run import Cause, Finding, RunDocument, StoryStep, anomaly_of, is_about
+from splitbrain.harness.documents.run import Cause, Finding, RunDocument, StoryStep, is_about
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining.cause import (
     conclusion,

@@ -36,7 +36,7 @@ from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.terminal import show
 from splitbrain.harness.terminal.output import echo, say
 from splitbrain.harness.terminal.progress import RunProgress, replay_for_messages
-from splitbrain.harness.terminal.show import note_other_version
+from splitbrain.harness.terminal.run_screen import note_other_version
 
 _FINAL_LOADS, _FINAL_LOADS_IN_REAL_TIME = 16, 3
 """The load seeds for each form of the final plan. A script rounds the times to milliseconds, which may change a run."""

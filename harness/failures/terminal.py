@@ -16,7 +16,7 @@ from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.explaining.runs import explain, with_finding
-from splitbrain.harness.terminal import show
+from splitbrain.harness.terminal import run_screen, show
 from splitbrain.harness.terminal.output import echo, saving
 from splitbrain.harness.terminal.progress import Ticker, replay_for_messages
 from splitbrain.harness.terminal.show import print_row
@@ -38,7 +38,7 @@ def show_run(outcome: Outcome, *, verbose: bool = False, without_faults: str = "
     """Prints a run's finding. A run without one gets its claims and figures instead, and `verbose` adds them to it."""
     finding = outcome.finding
     if finding is None:
-        show.outcome(outcome, without_faults=without_faults, verbose=verbose)
+        run_screen.outcome(outcome, without_faults=without_faults, verbose=verbose)
         return
     with saving():
         if "smallest" in finding:
@@ -53,7 +53,7 @@ def show_run(outcome: Outcome, *, verbose: bool = False, without_faults: str = "
         show.draw(Outline("", Verdict.FAIL.value, finding["headline"], "", rows))
     if verbose:
         out.print()
-        show.outcome(outcome)
+        run_screen.outcome(outcome)
 
 
 def show_explanation(explanation: Explanation, folder: RunFolder, failure: KnownFailure) -> None:
@@ -78,7 +78,7 @@ def _about_run(outcome: Outcome, finding: Finding) -> Iterator[Row]:
         yield Row.labelled("also", ", ".join(others[:_OTHERS_MAX]) + more)
     yield from (Row.labelled("harness", line) for line in (outcome.problem or "").splitlines())
     yield from (Row.labelled("note", note) for note in outcome.notes)
-    yield Row.labelled("run", show._setting(outcome.experiment.plan))
+    yield Row.labelled("run", run_screen._setting(outcome.experiment.plan))
     folder = RunFolder(outcome.folder.path / finding.get("smallest", ""))
     yield Row.labelled("report", str(folder.report if folder.report.exists() else folder.path), is_copied=True)
 

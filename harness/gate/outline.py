@@ -16,7 +16,7 @@ from splitbrain.harness.documents.gate import CaseDocument, EntryDocument, GateD
 from splitbrain.harness.explaining import cause
 from splitbrain.harness.explaining.finding import plain
 from splitbrain.harness.gate import wording
-from splitbrain.harness.terminal import show
+from splitbrain.harness.terminal import run_screen
 
 _EXAMPLES = {
     "fail": "The failed run",
@@ -47,7 +47,7 @@ def outline(found: GateDocument) -> Outline:
         Section("other violations", [row for case in cases for row in _unclaimed(case)]),
         Section("earlier failures", earlier),
         Section("baseline", entries),
-        show.never_hit(found.get("never_hit", ())),
+        run_screen.never_hit(found.get("never_hit", ())),
         Section("what each claim was tested with", [_details(cases)], Detail.PAGE),
         Row.labelled("page", found.get("page", ""), is_copied=True, detail=Detail.TEXT),
     ]

@@ -16,7 +16,7 @@ from splitbrain.harness.gate.case import CaseStatus
 from splitbrain.harness.gate.plans import Purpose
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.terminal.progress import Ticker, share_and_time_left
-from splitbrain.harness.terminal.show import workload_in_words
+from splitbrain.harness.terminal.run_screen import workload_in_words
 
 _TYPICAL_SHARE, _TYPICAL_RUNS = 0.25, 3
 """The work from which a gate estimates the rest. Its first runs include the first starts."""

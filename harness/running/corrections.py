@@ -14,7 +14,7 @@ from splitbrain.harness.basics import plugins
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.basics.units import format_duration
 from splitbrain.harness.basics.verdict import Verdict
-from splitbrain.harness.contracts.checker import Anomaly, Checker, Claim, Result, checker_attributes
+from splitbrain.harness.contracts.checker import Anomaly, Checker, Claim, Result, anomaly_of, checker_attributes
 from splitbrain.harness.contracts.nemesis import leftover_notes
 from splitbrain.harness.contracts.target import (
     OUTDATED_PROBE,
@@ -22,7 +22,6 @@ from splitbrain.harness.contracts.target import (
     recorded_comparison,
     serve_reads,
 )
-from splitbrain.harness.documents.run import anomaly_of
 from splitbrain.harness.history.events import (
     ASSERTION,
     ASSERTIONS,

@@ -27,7 +27,7 @@ from splitbrain.harness.plans.plan import Plan, PluginSpec
 from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.running.run import _rehearse, prepare, probed_target
 from splitbrain.harness.terminal.output import echo
-from splitbrain.harness.terminal.show import phase_in_words, tested
+from splitbrain.harness.terminal.run_screen import phase_in_words, tested
 
 if TYPE_CHECKING:
     from rich.console import Console

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.basics.json_types import JsonObject
 from splitbrain.harness.contracts.aimed_faults import SUMMARY
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, anomaly_of
 from splitbrain.harness.documents import reading
-from splitbrain.harness.documents.run import RunDocument, anomaly_of
+from splitbrain.harness.documents.run import RunDocument
 from splitbrain.harness.documents.run_directory import RunFolder
 from splitbrain.harness.history import events, faults, operation
 from splitbrain.harness.history.operation import Operation, Type

@@ -176,6 +176,19 @@ def test_the_console_script_is_installed(tmp_path: Path) -> None:
     assert json.loads(printed)["verdict"] == "pass"
 
 
+@pytest.mark.parametrize("words", [["check", "--model", "register"], ["history"]], ids=["check", "history"])
+def test_a_history_file_needs_none_of_the_code_for_runs(splitbrain: Splitbrain, words: list[str]) -> None:
+    events = [{"process": 0, "type": type, "f": "write", "value": 1} for type in ("invoke", "ok")]
+    (splitbrain.folder / "history.jsonl").write_text("".join(f"{json.dumps(event)}\n" for event in events))
+    script = (
+        "import sys; from splitbrain.harness.cli.main import cli\n"
+        f"cli.main({[*words, 'history.jsonl']}, standalone_mode=False); print(sorted(sys.modules))"
+    )
+    printed = subprocess.check_output([sys.executable, "-c", script], cwd=splitbrain.folder, text=True)
+    assert "'splitbrain.harness.history.history'" in printed
+    assert not [name for name in ("pydantic", "asyncio", "yaml") if f"'{name}'" in printed]
+
+
 @pytest.mark.parametrize("words", [[], ["test"], ["run"]], ids=str)
 def test_help_loads_no_plugin_and_nothing_heavy(splitbrain: Splitbrain, words: list[str]) -> None:
     script = (

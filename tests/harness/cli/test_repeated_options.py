@@ -7,8 +7,9 @@ import click
 import pytest
 
 from splitbrain.harness.basics.errors import UsageError
+from splitbrain.harness.cli.check import options_of
 from splitbrain.harness.cli.main import cli
-from splitbrain.harness.cli.plan_options import options_of, plan_from
+from splitbrain.harness.cli.plan_options import plan_from
 from splitbrain.harness.cli.usage import CommaList
 
 Path = tuple[str, ...]

@@ -11,7 +11,7 @@ from splitbrain.harness.basics import options, yaml_files
 from splitbrain.harness.basics.errors import PlanError, UsageError
 from splitbrain.harness.basics.options import JsonText, conform, json_text
 from splitbrain.harness.basics.units import duration_s, rate_kbit, size_bytes
-from splitbrain.harness.cli.plan_options import options_of
+from splitbrain.harness.cli.check import options_of
 from splitbrain.harness.gate import baseline, claims_file
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan, load

@@ -19,7 +19,7 @@ from splitbrain.harness.plans import maelstrom
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.replay.supervisor_logs import Attribution
-from splitbrain.harness.terminal import show
+from splitbrain.harness.terminal import run_screen
 from splitbrain.harness.verdicts.judge import violations
 from splitbrain.harness.verdicts.witness import witness
 from tests.support.tiers import unavailable
@@ -98,7 +98,7 @@ def explained(
         assert (outcome.verdict, outcome.problem) == (Verdict.FAIL, None), [claim.why for claim in outcome.claims]
         assert outcome.history is not None
         assert all(witness(outcome.history, anomaly) for _, anomaly in violations(outcome.claims) if anomaly.ops)
-        show.outcome(outcome)
+        run_screen.outcome(outcome)
         printed = capsys.readouterr()
         assert "fail" in printed.out and "internal error" not in printed.out + printed.err + caplog.text
         assert "no message diagram" not in caplog.text

@@ -12,7 +12,7 @@ from splitbrain.harness.explaining.runs import execute
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans.experiment import resolve
 from splitbrain.harness.plans.plan import Plan
-from splitbrain.harness.terminal import show
+from splitbrain.harness.terminal import run_screen
 from splitbrain.targets.toy import Toy
 from tests.reports.markup import parse
 
@@ -60,7 +60,7 @@ def _commands_nobody(
     )
     experiment = replace(resolve(plan), target=Toy("hostile", service, ()))
     outcome = execute(experiment, tmp_path / "runs")
-    show.outcome(outcome)
+    run_screen.outcome(outcome)
 
     said = capsys.readouterr()
     assert not any(char in said.out + said.err for char in "\x1b\x07\r\u202e")

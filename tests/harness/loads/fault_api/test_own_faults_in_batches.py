@@ -20,7 +20,7 @@ from splitbrain.harness.plans.plan import Plan
 from splitbrain.harness.plans.variations import with_timed_faults
 from splitbrain.harness.running.outcome import Outcome
 from splitbrain.harness.search.effects import EffectsObserver
-from splitbrain.harness.terminal import show
+from splitbrain.harness.terminal import run_screen
 from tests.harness.loads.fault_api import shop
 from tests.harness.pytest_plugin.project import Project
 from tests.support.judging import run_and_judge
@@ -84,7 +84,7 @@ def test_scripts_and_campaigns_take_only_the_faults_of_the_plan(tmp_path: Path) 
 def test_a_result_names_the_test_once_and_the_fault_by_its_call(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    show.outcome(failed(tmp_path))
+    run_screen.outcome(failed(tmp_path))
     printed = capsys.readouterr().out
     assert "command-failed: story: retry failed" in printed
     assert "faults: intercept once" in printed
