@@ -1,100 +1,15 @@
-"""A comparison's data for other tools: the operations of a run as a pandas frame, and the figures as CSV."""
+"""The figures of a comparison as CSV, with one row for each figure of each target."""
 
 import csv
 import io
-import os
-from bisect import bisect_left
 from collections.abc import Iterator, Mapping
-from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from splitbrain.harness.basics.json_types import Json
 from splitbrain.harness.compare import rules
-from splitbrain.harness.compare.evidence import load_span_ns
 from splitbrain.harness.compare.findings import NUMERIC
-from splitbrain.harness.compare.measure import staleness_of_reads
 from splitbrain.harness.compare.rules import Certainty, Figure, Finding
-from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.documents.comparison import TargetFigures, Targets
-from splitbrain.harness.documents.run_directory import RunFolder
-from splitbrain.harness.history.answers import client_answers
-from splitbrain.harness.history.faults import Effect, Status, fault_spans
-from splitbrain.harness.history.history import History
-from splitbrain.harness.history.operation import Type
-from splitbrain.harness.plans import stored
-from splitbrain.harness.plans.factories import make
-from splitbrain.harness.verdicts.judge import Checks
-from splitbrain.harness.verdicts.partition_sides import Side, regime_at, regimes
-
-if TYPE_CHECKING:
-    import pandas
-
-_COLUMNS = {
-    "f": "string",
-    "key": "string",
-    "node": "string",
-    "value": "object",
-    "result": "object",
-    "sent_s": "Float64",
-    "latency_ms": "Float64",
-    "outcome": "string",
-    "served": "boolean",
-    "stale": "boolean",
-    "in_load": "boolean",
-    "side": "string",
-}
-"""The columns of the frame. Their types can hold a missing value."""
-
-
-def operations(run: str | os.PathLike[str]) -> pandas.DataFrame:
-    """Returns a frame with one row for each client operation of a stored run, indexed by its invocation's event.
-
-    `value` is what was asked, and `result` what an `ok` operation returned. `outcome` is `ok`, `fail` or `info`.
-    `served` also covers a refusal that reports the data, such as "sold out". `in_load` is false for probes and final
-    reads. `side` is `majority` or `minority` if the operation was sent during a partition.
-
-    What is unknown is missing: the latency of an operation without a definite outcome, the side outside partitions, and
-    `stale` for anything but a successful read of the load that the workload can judge.
-
-    Raises `UsageError` if the directory holds no run, and `HistoryError` if its history is damaged.
-    """
-    import pandas as pd
-
-    folder = RunFolder.find(Path(run))
-    plan, history = stored.read_plan(folder), History.read(folder.history)
-    answers, indices = client_answers(history), history.column("index")
-    workload = make("workloads", plan.workload, concurrency=plan.concurrency)
-    stale = staleness_of_reads(Checks(history, workload, Budget())) or {}
-    cuts = [fault for fault in fault_spans(history) if fault.has(Effect.CUTS) and fault.status is not Status.SKIPPED]
-    timeline, load = regimes(cuts, plan.node_names), range(*load_span_ns(history))
-
-    def row(place: int) -> tuple[object, ...]:
-        invocation = bisect_left(indices, answers.index[place])
-        completion = history.completion(invocation)
-        sent, ended = history[invocation], None if completion is None else history[completion]
-        is_ok = ended is not None and ended.type is Type.OK
-        regime = regime_at(timeline, sent.time)
-        side = regime.sides.get(sent.node or "") if regime.faults else None
-        return (
-            sent.f,
-            None if sent.key is None else str(sent.key),
-            sent.node,
-            sent.value,
-            ended.value if ended and is_ok else None,
-            sent.time / 1e9,
-            (ended.time - sent.time) / 1e6 if ended and ended.type is not Type.INFO else None,
-            ended.type.label if ended else None,
-            bool(answers.served[place]),
-            stale.get(sent.index),
-            sent.time in load,
-            side.value if side in (Side.MAJORITY, Side.MINORITY) else None,
-        )
-
-    rows = list(map(row, range(len(answers))))
-    return pd.DataFrame(rows, pd.Index(answers.index, name="event"), list(_COLUMNS), dtype=object).astype(_COLUMNS)
-
-
-# The figures of a comparison as CSV, with one row for each figure of each target.
 
 _HEADER = ("target", "region", "figure", "value", "min", "max", "status", "reason")
 _WORDS: Final = ("workload", "undecided", "converged", "verdict", "problem", "stance", "outage")

@@ -308,10 +308,8 @@ def data_frame(history: _Columns) -> pandas.DataFrame:
 
     def parsed(name: str) -> Any:
         codes, texts = history.core.codes(name)
-        values = np.empty(len(texts) + 1, dtype=object)
-        for place, text in enumerate(texts):
-            values[place] = json.loads(text)
-        return values[np.asarray(codes)]
+        values = [*json.loads(f"[{','.join(texts)}]"), None]  # the last entry is for the code -1
+        return np.fromiter(values, dtype=object)[np.asarray(codes)]
 
     return pd.DataFrame(
         {

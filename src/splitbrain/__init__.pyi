@@ -16,7 +16,7 @@ from splitbrain.harness.basics.errors import UsageError as UsageError
 from splitbrain.harness.basics.verdict import Verdict as Verdict
 from splitbrain.harness.batch.python_api import run as run
 from splitbrain.harness.clusters.sim.cluster import SimCluster as SimCluster
-from splitbrain.harness.compare.exports import operations as operations
+from splitbrain.harness.compare.frame import operations as operations
 from splitbrain.harness.contracts.checker import Anomaly as Anomaly
 from splitbrain.harness.contracts.checker import Budget as Budget
 from splitbrain.harness.contracts.checker import Checker as Checker
