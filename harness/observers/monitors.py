@@ -35,7 +35,7 @@ from splitbrain.harness.observers.health import LOOK_S, HealthObserver, Liveness
 from splitbrain.harness.observers.network import Capacities
 from splitbrain.harness.observers.replicas import EvictionObserver
 from splitbrain.harness.plans.experiment import Experiment, patience_s
-from splitbrain.harness.test_output.logs import excerpt
+from splitbrain.harness.test_output.logs import excerpt_of_exit
 from splitbrain.harness.verdicts.stalls import STALL, Stall
 
 # Records the assertions that the nodes' programs report through the Antithesis SDKs.
@@ -335,7 +335,7 @@ class ExitObserver:
         (self._excused.add if expected or node.finishes(one.status) else self._excused.discard)(one.node)
         if node.finishes(one.status) or (expected and (at_ns < 0 or self._seen > EXITS_RECORDED_MAX)):
             return
-        log, cause = excerpt(one.log)
+        log, cause = excerpt_of_exit(one.log)
         is_checked = self._awaits_setup or node.container is None or node.health is not None
         start = "confirmed" if is_checked else "assumed"
         if self._ready_ns is None or at_ns < self._ready_ns:

@@ -335,7 +335,7 @@ def fatal_error_of(details: Mapping[str, Any]) -> str:
     """
     lines = [] if details.keys() & {"command", "test", "operation"} else _log_of(details)
     _, last = excerpt("\n".join(lines))
-    return next((line for line in (last, *reversed(lines[-3:])) if is_error(line)), "")
+    return next((line for line in (last, *reversed(lines[-_LAST_LINES:])) if is_error(line)), "")
 
 
 def _log_of(details: Mapping[str, Any]) -> list[str]:
@@ -378,6 +378,11 @@ _AFTER_ERROR = re.compile(
 )
 """Matches what a runtime prints after the error that ends a program, such as the frames of the stack."""
 
+_ROUTINE = re.compile(rf"\b(?:TRACE|DEBUG|INFO|NOTICE)\b|(?:\[|{_LEVEL})(?i:trace|debug|info|notice)\b")
+
+_LAST_LINES = 3
+"""An error that is further from the end of a log is not taken for the reason of an exit."""
+
 
 def excerpt(output: str) -> tuple[list[str], str]:
     """Returns the last lines of the output, and the line that most likely states the cause of the failure.
@@ -393,6 +398,13 @@ def excerpt(output: str) -> tuple[list[str], str]:
     half = LINES // 2
     shown = lines[-LINES:] if len(lines) - at <= LINES else [*lines[at : at + half], "...", *lines[-half:]]
     return shown, " ".join(line.strip() for line in lines[at : _end_of_error(lines, at)])
+
+
+def excerpt_of_exit(log: str) -> tuple[list[str], str]:
+    """Like `excerpt`, for a server. Its logger may indent the error like a frame, and follow it with routine lines."""
+    lines, cause = excerpt(log)
+    last = next((line for line in reversed(lines[-_LAST_LINES:]) if not _ROUTINE.search(line)), "")
+    return lines, last.strip() if is_error(last) and not is_error(cause) else cause
 
 
 def final_error(lines: Sequence[str]) -> int | None:

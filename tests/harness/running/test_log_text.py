@@ -2,7 +2,7 @@
 
 import pytest
 
-from splitbrain.harness.test_output.logs import Severity, excerpt, generalized, is_error, severity
+from splitbrain.harness.test_output.logs import Severity, excerpt, excerpt_of_exit, generalized, is_error, severity
 from splitbrain.harness.timeline.entries import LOG, Entry, looks_like_error
 
 LINES = {
@@ -37,3 +37,18 @@ def test_lines_that_differ_in_numbers_identifiers_and_dates_are_generalized_alik
 def test_an_error_is_not_quoted_by_the_end_of_its_fields() -> None:
     error = "[Error: ENOSPC: no space left on device, write] {"
     assert excerpt(f"listening\n{error}\n  errno: -28,\n  syscall: 'write'\n}}")[1] == error
+
+
+@pytest.mark.parametrize(
+    ("log", "cause"),
+    [
+        ("==> Starting\n    10:00:01 [ERROR] no ID", "10:00:01 [ERROR] no ID"),
+        ("==> Starting\n    10:00:01 [ERROR] no ID\n    10:00:01 [INFO] exit code 1", "10:00:01 [ERROR] no ID"),
+        ('level=error msg="no ID"\nlevel=info msg=stopped', 'level=error msg="no ID"'),
+        ("ERROR a peer is down\ncannot recover", "cannot recover"),
+        ("ERROR a peer is down\nINFO a\nINFO b\nINFO c", "INFO c"),
+        ("panic: nil map\nERROR a peer is down", "panic: nil map"),
+    ],
+)
+def test_the_cause_of_an_exit_is_the_error_that_ends_the_log(log: str, cause: str) -> None:
+    assert excerpt_of_exit(log)[1] == cause
