@@ -61,6 +61,7 @@ from splitbrain.harness.verdicts import attempts, recovery, rule
 from splitbrain.harness.verdicts.attempts import TXN
 from splitbrain.harness.verdicts.comparison import SAMPLE_MAX, RecordedLoad, Sample
 from splitbrain.harness.verdicts.coverage import coverage
+from splitbrain.harness.verdicts.crashes import down_for_good
 from splitbrain.harness.verdicts.failovers import removed_nodes
 from splitbrain.harness.verdicts.judge import PROBES, has_wrong_answer
 
@@ -279,9 +280,14 @@ class Probes:
         return Deferred(phase)
 
     def _needs_no_wait(self, history: History) -> bool:
-        """A system may stop for good after damage to its files. After a wrong answer, the run has failed anyway."""
+        """A system may stop for good after damage to its files, and cannot recover while a node stays down.
+
+        After a wrong answer, the run has failed anyway.
+        """
         is_damaged = any(fault.has(Effect.DAMAGES) for fault in recovery.injected_faults(history))
-        return is_damaged or any(has_wrong_answer(claim.expect, history) for claim in self._experiment.claims)
+        if is_damaged or down_for_good(history, self._experiment.system):
+            return True
+        return any(has_wrong_answer(claim.expect, history) for claim in self._experiment.claims)
 
     def _history(self) -> History:
         return History(self._journal.recorder.history())

@@ -40,6 +40,7 @@ from splitbrain.harness.observers.live_checks import Recorded
 from splitbrain.harness.plans.experiment import _CONVERGES, Experiment, patience_s, stated_bound_s
 from splitbrain.harness.recovery.continued_load import Deferred
 from splitbrain.harness.verdicts import attempts, recovery, rule
+from splitbrain.harness.verdicts.crashes import down_for_good
 from splitbrain.harness.verdicts.failovers import removed_nodes
 from splitbrain.harness.verdicts.judge import ClaimVerdict
 from splitbrain.harness.verdicts.stalls import Stalls
@@ -179,13 +180,15 @@ def is_silent(history: History, since_ns: int) -> bool:
     return bool(rows) and not any(answers.served[rows.start :])
 
 
-def lacks_answers(history: History, since_ns: int, servers: Callable[[str], int], *, needs_every_node: bool) -> bool:
+def lacks_answers(
+    history: History, since_ns: int, servers: Callable[[str], int], down: set[str], *, needs_every_node: bool
+) -> bool:
     """Returns whether a member has failed a request since a time, and may yet serve it.
 
     Unless the caller `needs_every_node`, a failure is put down to the node's role if as many nodes serve the request
-    as before the faults. `servers` returns that number for a kind of operation.
+    as before the faults. `servers` returns that number for a kind of operation. Nodes that are `down` are ignored.
     """
-    answers, removed = client_answers(history), removed_nodes(history)
+    answers, removed = client_answers(history), down.union(removed_nodes(history))
     members = {node for node, name in enumerate(answers.nodes) if name not in removed}
     rows = answers.between(since_ns, None)
     asked, serving = _nodes(answers, rows), _serving(answers, rows)
@@ -367,16 +370,18 @@ class FinalRounds:
         return [claim for claim, judged in zip(self._claims, verdicts, strict=True) if is_unsettled(claim, judged)]
 
     def _lacks_answers(self, history: History, since_ns: int) -> bool:
+        down = down_for_good(history, self._experiment.system)
         if not self._claims:
-            return is_silent(history, since_ns)
+            return is_silent(history, since_ns) and not down.issuperset(self._experiment.system.serving)
         needs_every_node = self._compares_nodes or self._experiment.plan.recovery > 0
-        return lacks_answers(history, since_ns, self._servers, needs_every_node=needs_every_node)
+        return lacks_answers(history, since_ns, self._servers, down, needs_every_node=needs_every_node)
 
     def _delays_probes(self, history: History, since_ns: int) -> bool:
         """Returns whether roles explain the missing answers, while a kind of operation has yet to meet the deadline."""
         if not self._experiment.plan.recovery or self._compares_nodes:
             return False
-        if lacks_answers(history, since_ns, self._servers, needs_every_node=False):
+        down = down_for_good(history, self._experiment.system)
+        if lacks_answers(history, since_ns, self._servers, down, needs_every_node=False):
             return False
         return bool(rule.unconfirmed_functions(history, client_answers(history)))
 

@@ -13,6 +13,7 @@ from splitbrain.harness.history.operation import Operation, Type
 
 if TYPE_CHECKING:
     from splitbrain.harness.basics.json_types import JsonObject
+    from splitbrain.harness.contracts.system import System
     from splitbrain.harness.documents.run import CrashDocument
 
 
@@ -187,6 +188,16 @@ def failed_starts(history: History, faults: Sequence[FaultSpan]) -> Iterator[Fai
         elif op.index in healed and op.f.startswith("stop-"):
             for node, text in errors_by_node(op.error, healed[op.index]).items():
                 yield FailedStart(node, healed[op.index], invoked_ns[op.process], op.time, op.index, text)
+
+
+def down_for_good(history: History, system: System) -> set[str]:
+    """Returns the nodes that exited in the last attempt to heal a fault, and that no restart policy starts again."""
+    return {
+        start.node
+        for start in failed_starts(history, fault_spans(history))
+        if start.fault.healed_at_ns is None and start.event == start.fault.ops[-1]
+        if not _SILENT.match(start.text) and system.node(start.node).restart.when == "no"
+    }
 
 
 def was_postponed(start: FailedStart, faults: Sequence[FaultSpan]) -> bool:
