@@ -21,7 +21,7 @@ from splitbrain.harness.batch.failure_identity import (
     harm_of,
 )
 from splitbrain.harness.contracts.checker import Anomaly, Expectation
-from splitbrain.harness.history.events import ASSERTIONS, COMMAND, EXIT_CODES, command_executions, properties
+from splitbrain.harness.history.events import ASSERTIONS, COMMAND, EXIT_CODES, NO_CRASH, command_executions, properties
 from splitbrain.harness.history.faults import STOPPING, FaultSpan, fault_spans, phase_marks
 from splitbrain.harness.history.history import History
 from splitbrain.harness.history.operation import Operation, Type
@@ -316,8 +316,10 @@ def about_absence(failure: KnownFailure, outcome: Outcome) -> str:
     Such a run is often inconclusive only because it lacks the faults of its plan, which is no reason for doubt.
     """
     claim, experiment = _claim(failure, outcome), outcome.experiment
-    if claim is None or outcome.history is None:
+    if outcome.history is None or not outcome.claims:
         return UNDECIDED
+    if claim is None:  # as a default claim, `no-crash` gets a verdict only after an exit or a failed start
+        return "" if failure.claim == NO_CRASH else UNDECIDED
     if claim.verdict is not Verdict.INCONCLUSIVE:
         return ""
     if claim.is_outage or judge.run_evidence(outcome.history, experiment.plan.families, experiment.planned).is_outage:
