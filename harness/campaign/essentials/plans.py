@@ -65,6 +65,9 @@ A node may ignore its stop signal, and hold up the steps after it. A restart wou
 _PAUSE_S = 2.0
 """A pause outlasts the usual timeout of a request, so that the node returns to clients that have given up."""
 
+_PAUSE_FAILOVERS = 2
+"""The pause of a leader lasts as long as this many failovers. It counts only if the others have served meanwhile."""
+
 _RATE = 40
 """The request rate around a fault."""
 
@@ -278,7 +281,8 @@ def _stop(subject: Subject, essential: Essential) -> Step:
     """Returns a stop of a role. A group also gets the time to agree on a leader before it."""
     is_group = any(essential.role in group or not subject.has_roles for group in subject.groups)
     after_s = _SERVICE_S + subject.restart_s + (subject.recovery_s if is_group else 0)
-    lasts_s = _PAUSE_S if essential.family == "pause" else _DOWNTIME_S
+    failover_s = subject.profile.failover_s if is_group and subject.profile.failover_ending is Ending.FAILOVER else 0
+    lasts_s = max(_PAUSE_S, _PAUSE_FAILOVERS * (failover_s or 0)) if essential.family == "pause" else _DOWNTIME_S
     return Step(_stopping_fault(subject, essential, is_group), lasts_s, essential.variant or "short outage", after_s)
 
 

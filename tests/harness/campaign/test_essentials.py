@@ -229,6 +229,15 @@ def test_each_item_has_a_plan_with_its_fault_and_the_stops_share_one() -> None:
     assert planned[-2].plan.extend > 20, "both roles may ignore their SIGTERM for ten seconds"
 
 
+@pytest.mark.parametrize("failover_s", [0.5, 2.7, 20])
+def test_the_pause_of_a_leader_outlasts_its_failover(failover_s: float) -> None:
+    raft = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
+    profile = Profile.model_validate(GROUP.model_dump() | {"failover_s": failover_s, "failover_ending": "failover"})
+    [first] = plans_for_missing(Subject(raft, profile, 0, Random(1)), [Essential("fault", "a pause", "pause")], ())
+    [pause] = first.plan.script
+    assert failover_s + 1 < pause.lasts < first.plan.time
+
+
 def at_point(name: str, times: int, role: str = "db") -> FaultCount:
     place = Place(PlaceKind.CRASH_POINT, role, name=name)
     return FaultCount.of(Disturbance.at_point("power", "everything", place), times=times)
