@@ -47,6 +47,18 @@ def running(command: Sequence[object], port: int, **options: Any) -> Iterator[su
             server.kill()
 
 
+@contextmanager
+def mounted(image: Path) -> Iterator[Path]:
+    """Mounts the image of a file system on the directory `disk` beside it. That needs root."""
+    disk = image.with_name("disk")
+    disk.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-o", "loop", image, disk], check=True)
+    try:
+        yield disk
+    finally:
+        subprocess.run(["umount", disk], check=True)
+
+
 def terminated_after(calls: str, file: Path) -> list[str]:
     """Returns the prefix of a command that gets SIGTERM when one of these system calls on the file returns."""
     injection = ["-e", f"trace={calls}", "-e", f"inject={calls}:signal=TERM"]

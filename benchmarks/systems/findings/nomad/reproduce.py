@@ -5,12 +5,11 @@ disk does after a power loss.
 """
 
 import subprocess
-from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benchmarks.systems.findings.loopback import HOST, free_port, request, running, wait_until
+from benchmarks.systems.findings.loopback import HOST, free_port, mounted, request, running, wait_until
 
 PROGRAM = Path(__file__).parent / "env/bin/nomad"
 
@@ -23,17 +22,6 @@ ports {{ http = {http} rpc = {rpc} serf = {serf} }}
 consul {{ address = "unix://{folder}/no-consul" server_auto_join = false auto_advertise = false }}
 server {{ enabled = true bootstrap_expect = 1 }}
 """
-
-
-@contextmanager
-def mounted(image: Path) -> Iterator[Path]:
-    disk = image.with_name("disk")
-    disk.mkdir(exist_ok=True)
-    subprocess.run(["mount", "-o", "loop", image, disk], check=True)
-    try:
-        yield disk
-    finally:
-        subprocess.run(["umount", disk], check=True)
 
 
 def agent(folder: Path, port: int) -> AbstractContextManager[subprocess.Popen[bytes]]:
