@@ -15,6 +15,7 @@ _SERIAL_DIGITS_MAX = 5
 
 _TOKEN = re.compile(r"\w+(?:-\w+|(?<=\d)[.:]\d\w*)*")
 _MEASURE = re.compile(r"\d+[.:]\d|\d+ ?(?:m?s|seconds|times|bytes)\b|\d{4}-\d\d-\d\d")
+_EXIT_STATUS = re.compile(r"(?<=exited with status) \d+")
 _NOUN = re.compile(r"([A-Za-z_]+)['\"]?[ :=#/]{1,2}$")
 _COUNT = re.compile(r"(?<![su])(?<![Ii][Dd])s(?:: ?|=)$")  # as in "wrong prices: 1"
 _CLUE_WORD = re.compile(r"[a-z]{3,}")
@@ -55,7 +56,7 @@ def clues_of(anomaly: Anomaly) -> list[Clue]:
         lines = [f"{details['message']} {details.get('details', '')}"]
     else:
         lines = [anomaly.message]
-    texts = (SOURCE_LINE.sub("", line[:_CHARS_MAX]) for line in dict.fromkeys(lines))
+    texts = (_EXIT_STATUS.sub("", SOURCE_LINE.sub("", line[:_CHARS_MAX])) for line in dict.fromkeys(lines))
     return [clue for text in texts for clue in _clues_in(text)][:_IDS_MAX]
 
 
