@@ -83,7 +83,7 @@ class Budget:
         if not self.made_up_s_max:
             return 0.0
         used = self.used
-        return min(max(used.wall_s - used.cpu_s, 0), self.made_up_s_max)
+        return min(max(used.wall_s - used.cpu_s - self._running_cpu_s, 0), self.made_up_s_max)
 
     @property
     def _added(self) -> Cost:
@@ -193,7 +193,7 @@ class Budget:
     def _watch(self, pool: Pool) -> float:
         """Stops the tasks if they have reached the limit. Returns how long they may be left alone."""
         left = self._stop - self.used
-        self._running_cpu_s = pool.running_cpu_s() if math.isfinite(left.cpu_s) else 0.0
+        self._running_cpu_s = pool.running_cpu_s() if math.isfinite(left.cpu_s) or self.made_up_s_max else 0.0
         safe_s = min(left.wall_s, (left.cpu_s - self._running_cpu_s) / local_processors())
         if safe_s <= 0:
             if not self._has_stopped_runs:

@@ -33,7 +33,7 @@ from splitbrain.harness.documents.run import Finding
 from splitbrain.harness.explaining.finding import Findings
 from splitbrain.harness.explaining.runs import explain, needs_replay, with_finding
 from splitbrain.harness.history.events import CRASH, NO_CRASH
-from splitbrain.harness.history.operation import Operation
+from splitbrain.harness.history.operation import NEMESIS, Operation, Type
 from splitbrain.harness.observers.live_checks import Standings
 from splitbrain.harness.plans.experiment import Experiment, resolve
 from splitbrain.harness.plans.factories import checker_factory
@@ -60,6 +60,9 @@ _WITH_REPLAY = 2.5
 
 _TELL_S = 0.25
 """The interval between the progress reports of a run."""
+
+_OUTAGE_S = 10
+"""The time for which all requests must have failed before a progress report says so."""
 
 _Failure = tuple[str, str, tuple[str, ...]]
 """The type, the subject and the causes of a violation."""
@@ -275,29 +278,45 @@ def _limited(run: Launch, cpu_limit_s: float, progress: _Reporter | None) -> tup
 
 
 class _Reporter:
-    """Tells the controller of the start of each phase of a run, and within a phase, of the virtual time."""
+    """Tells the controller of the start of each phase of a run, and within a phase, of the virtual time.
+
+    It tells of a long outage instead, because the wait for its end can take far longer than the planned run.
+    """
 
     def __init__(self) -> None:
         self._phase = "starting"
         self._told_at = 0.0
+        self._failing_since_ns: int | None = None
+        self._outage_s = 0.0
         self._watch: Standings | None = None
         self.event: Callable[[Operation], None] | None = self._event
 
     def phase(self, name: str) -> None:
         self._phase = name
+        if name == "load":  # a control run follows its run
+            self._failing_since_ns, self._outage_s = None, 0.0
         self._tell(0.0)
 
     def watch(self, watch: Standings) -> None:
         self._watch = watch
 
     def _event(self, op: Operation) -> None:
+        if op.type is not Type.INVOKE and op.process is not None and op.process > NEMESIS:
+            since_ns = self._failing_since_ns or op.time
+            self._failing_since_ns = None if op.type is Type.OK else since_ns
+            self._outage_s = (op.time - (self._failing_since_ns or op.time)) / 1e9
         if time.monotonic() - self._told_at >= _TELL_S:
             self._tell(op.time / 1e9)
 
     def _tell(self, now_s: float) -> None:
         self._told_at = time.monotonic()
         broken = [one.claim for one in self._watch.standings if one.broken] if self._watch else []
-        tell((f"{self._phase}, {', '.join(broken)} VIOLATED" if broken else self._phase, now_s))
+        if broken:
+            tell((f"{self._phase}, {', '.join(broken)} VIOLATED", now_s))
+        elif self._outage_s >= _OUTAGE_S:
+            tell(("no request has succeeded for", self._outage_s))
+        else:
+            tell((self._phase, now_s))
 
 
 def _as_regression(

@@ -30,7 +30,7 @@ from splitbrain.harness.search.record import FIRST_RUNS, Essential, Record
 from splitbrain.harness.search.recorded_run import Run
 from splitbrain.harness.terminal.output import echo
 from splitbrain.harness.terminal.progress import Ticker, share_and_time_left
-from splitbrain.harness.terminal.run_screen import workload_in_words
+from splitbrain.harness.terminal.run_screen import phase_in_words, workload_in_words
 
 # The rows of a campaign's tables as single lines, which are printed while the campaign is still running.
 
@@ -121,6 +121,7 @@ class CampaignProgress(Ticker):
         self._share = 0.0
         self._searched = 0
         self._status = "starting"
+        self._heard: dict[object, str] = {}
         self._failures_announced = 0
         self._missing = FIRST_RUNS.text
         self.reducing = Reducing()
@@ -136,7 +137,12 @@ class CampaignProgress(Ticker):
         self._measuring_expected = 0
 
     def end_search(self) -> None:
-        self._share, self._status, self._missing = 1, "writing the reports", ""
+        self._share, self._status, self._missing, self._heard = 1, "writing the reports", "", {}
+
+    def hear(self, job: object, news: tuple[str, float]) -> None:
+        """Notes how far a run has come. The line follows the first that is heard of after the end of a run."""
+        phase, now_s = news
+        self._heard = {**self._heard, job: f", {phase_in_words(phase)}" + (f" {now_s:.0f} s" if now_s else "")}
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
         for line in self._rows.news(ended) if self._rows else ():
@@ -158,7 +164,7 @@ class CampaignProgress(Ticker):
             f"{distinct} distinct failure{'s' * (distinct > 1)}" if distinct else "",
             f"now with {workload_in_words(plan.workload.name for plan in plans)}" if plans else "",
         ]
-        self._status = " · ".join(filter(None, parts))
+        self._status, self._heard = " · ".join(filter(None, parts)), {}
 
     def _announced_failures(self, ended: Sequence[Run]) -> list[Finding]:
         """Returns the distinct failures, and prints those that are new. Without replays, the answer follows at once."""
@@ -184,14 +190,15 @@ class CampaignProgress(Ticker):
     def line(self) -> str:
         if reducing := self.reducing.line():
             return f"{self._title}: {reducing}"
+        status = self._status + next(iter(self._heard.values()), "")
         budget = self._runner.budget if self._runner and self._runner.budget.is_limited else None
         elapsed_s = budget.used.wall_s if budget else time.monotonic() - self._began
         spent = budget.used_share if budget else 0
         if budget and spent >= 1 and budget.overtime.wall_s and self._missing:
-            return f"{self._title}: {elapsed_s:.0f} s{self._overtime(budget)} · {self._status}"
+            return f"{self._title}: {elapsed_s:.0f} s{self._overtime(budget)} · {status}"
         if budget and budget.made_up_s and elapsed_s > self._budget_s:
             reason = "going on, because the machine is busy"
-            return f"{self._title}: {elapsed_s:.0f} s · {min(spent, 1) * 100:.0f} % done · {reason} · {self._status}"
+            return f"{self._title}: {elapsed_s:.0f} s · {min(spent, 1) * 100:.0f} % done · {reason} · {status}"
         is_typical = spent > max(self._share, _TYPICAL_SHARE) or self._searched >= _TYPICAL_RUNS
         of_budget = f" of {format_duration(self._budget_s)}" if math.isfinite(self._budget_s) else ""
         limit_s = self._budget_s
@@ -199,7 +206,7 @@ class CampaignProgress(Ticker):
             of_budget += f", CPU budget {format_duration(budget.limit.cpu_s)}"
             limit_s = math.inf  # the CPU time may end long before the wall time
         left = share_and_time_left(max(self._share, spent), elapsed_s, limit_s, is_typical=is_typical)
-        return f"{self._title}: {elapsed_s:.0f} s{of_budget} · {left} · {self._status}"
+        return f"{self._title}: {elapsed_s:.0f} s{of_budget} · {left} · {status}"
 
     def _overtime(self, budget: Budget) -> str:
         """Says why the command has outlasted its budget. Only the run that it must finish gets further CPU time."""

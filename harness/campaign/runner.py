@@ -89,15 +89,18 @@ def running(
     settings: Settings,
     watch: Watch,
     follow: Follow | None = None,
+    hear: Callable[[Job, tuple[str, float]], object] = lambda job, news: None,
 ) -> Iterator[Invocation]:
     """Yields one invocation of a campaign. Leaving the block stops the runs in progress.
 
     Unless the block raises an exception, each failure is then reduced, of which `follow` is told.
+    `hear` follows the simulations of programs, as in `Runner.follow`.
     """
     budget = Budget(settings.budget_s, settings.cpu_budget_s)
     with Runner(settings.pool(settings.workers), settings.runs_root, budget) as runner:
         invocation = Invocation(menus, recorder, settings, runner)
         runner.watch = lambda jobs: watch(invocation.ended, [job.plan for job in jobs])
+        runner.follow(hear)
         yield invocation
     has_searched = any(run.searches or run.failures or run.is_broken for run in invocation.ended)
     if budget.is_limited and not (has_searched or invocation.has_mistake):
@@ -256,6 +259,8 @@ class Invocation:
             may_wait_longer=settings.recovery_s is None and not (has_no_claim or self._run_log.has_violation),
             pooled=pooled,
             is_measuring=is_measuring,
+            # Other runs would have to check their claims while they run.
+            reports_progress=all(menu.runs_programs for menu in self._menus),
         )
 
     def _overrun_s(self, plan: Plan) -> float:

@@ -178,7 +178,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         try:
             with (
                 CampaignProgress(name, runs_max, budget_s, known_rows, runs_root, is_test=is_brief) as progress,
-                runner.running(menus, recorder, settings, progress.watch, progress.reducing.follow) as running,
+                runner.running(
+                    menus, recorder, settings, progress.watch, progress.reducing.follow, progress.hear
+                ) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
                 agenda = Agenda(

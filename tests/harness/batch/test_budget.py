@@ -107,6 +107,17 @@ def test_parallel_runs_of_any_cost_use_a_budget_and_stay_within_a_tenth_of_it(
         assert budget.used_share > (0.75 if mean_s == 5 else 0), seed
 
 
+def test_a_long_run_on_an_idle_machine_earns_no_time_for_a_busy_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(process, "process_cpu_s", lambda: 0.0)
+    monkeypatch.setattr(process, "_account", process._Account())
+    pool = LocalMachine(1, Random(1), mean_s=1e6, sees_cpu_time=True)
+    monkeypatch.setattr(process, "time", SimpleNamespace(monotonic=lambda: pool.now_s))
+    budget = Budget(wall_s=60)
+    budget.made_up_s_max = 540
+    run_all(budget, pool)
+    assert 60 <= pool.now_s <= 66
+
+
 def test_a_wait_for_runs_that_cannot_be_stopped_is_announced_once(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

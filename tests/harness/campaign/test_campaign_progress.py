@@ -8,8 +8,10 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.basics.process import Cost
+from splitbrain.harness.batch import judged_run
 from splitbrain.harness.campaign.progress import CampaignProgress
 from splitbrain.harness.failures.terminal import AttemptsProgress
+from splitbrain.harness.history.operation import NEMESIS, Operation, Type
 from tests.harness.campaign.runs import PASS, ran
 
 MEASURED = [ran(seed, PASS, is_measuring=True) for seed in range(4)]
@@ -53,6 +55,27 @@ def test_a_cpu_budget_gives_the_share_of_a_campaign_without_a_number_of_runs(mon
 def test_the_start_of_a_cpu_budget_gives_no_estimate(monkeypatch: pytest.MonkeyPatch) -> None:
     progress = after_a_minute(monkeypatch, runs_max=math.inf, cpu_share=0.1, budget_s=3600)
     assert "CPU budget 40s · 10 % done, time left unknown" in progress.line()
+
+
+def test_the_line_follows_a_run_and_tells_of_its_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+    progress = CampaignProgress("shop", math.inf, 60, is_test=True)
+    progress.watch([], [])
+    monkeypatch.setattr(judged_run, "tell", lambda news: progress.hear("first", news))
+    monkeypatch.setattr(judged_run, "_TELL_S", 0)
+    reporter = judged_run._Reporter()
+    reporter.phase("load")
+    progress.hear("second", ("creating", 0))
+    for at_s, process, outcome, shown in [
+        (1, 0, Type.OK, "under load 1 s"),
+        (20, 0, Type.INFO, "under load 20 s"),
+        (40, NEMESIS, Type.OK, "under load 40 s"),
+        (140, 1, Type.FAIL, "no request has succeeded for 120 s"),
+        (141, 1, Type.OK, "under load 141 s"),
+    ]:
+        reporter._event(Operation("write", process=process, type=outcome, time=at_s * 10**9))
+        assert progress.line().endswith(f"0 runs done, {shown}")
+    progress.watch([ran(1, PASS)], [])
+    assert progress.line().endswith("1 run done")
 
 
 def test_the_line_of_explain_has_its_cpu_budget() -> None:
