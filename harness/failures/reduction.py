@@ -48,7 +48,7 @@ from splitbrain.harness.failures.minimizing import FaultSearch, search_thoroughl
 from splitbrain.harness.failures.record import FailureRate, FailureRecord, Stage
 from splitbrain.harness.failures.reliable_plans import reliable_candidates, with_families
 from splitbrain.harness.failures.smaller_load import shrink_load
-from splitbrain.harness.history.events import WORKS_AGAIN
+from splitbrain.harness.history.events import DEFAULT_CLAIMS, WORKS_AGAIN
 from splitbrain.harness.history.faults import fault_spans
 from splitbrain.harness.history.history import History
 from splitbrain.harness.plans.experiment import resolve
@@ -313,13 +313,19 @@ class Reduction:
     def find_smaller(self, plans: Iterable[Plan]) -> bool:
         """See `failing_run.Replays`."""
         before = self.smallest
-        untried = (plan for plan in plans if self._is_fair(plan) and plan_digest(plan) not in self.tried)
+        checked = map(self._with_claim, plans)
+        untried = (plan for plan in checked if self._is_fair(plan) and plan_digest(plan) not in self.tried)
         for attempt in self._results(plan for plan in untried for _ in range(self.repeats)):
             self.tried.append(plan_digest(attempt.plan))
             self.note(attempt)
             if self.smallest is not before:
                 return True
         return False
+
+    def _with_claim(self, plan: Plan) -> Plan:
+        """A run without faults may not check a default claim, such as `works-again`, unless its plan names it."""
+        is_unchecked = self.failure.claim in DEFAULT_CLAIMS and self.recorded.faults and not plan.families
+        return self.failure.checked_by(plan) if is_unchecked else plan
 
     def _measure_rate(self) -> None:
         if not self._is_rate_of_smallest:

@@ -96,6 +96,12 @@ def test_exact_replays_find_the_last_fault_and_other_seeds_confirm_it() -> None:
     )
 
 
+def test_the_replay_without_faults_checks_a_default_claim() -> None:
+    system, expect = needing("pause-4"), {"works-again": {"within": "10s"}}
+    reduced(system, reduction_of(failure=KnownFailure("works-again", expect)), replays=2)
+    assert [(bool(plan.families), plan.expect) for plan in system.plans] == [(False, [expect]), (True, [])]
+
+
 def test_the_smallest_run_has_a_short_load_and_few_clients_on_one_key() -> None:
     plan = reduced(needing("pause-4")).smallest.plan
     assert (plan.time, plan.concurrency, plan.workload.options["keys"]) == (2, 2, 1)
