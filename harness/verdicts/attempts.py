@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from splitbrain.harness.contracts.client import is_unanswered
 from splitbrain.harness.history.answers import (
     NO_NODE,
     OPEN,
@@ -95,7 +96,7 @@ class Attempt(NamedTuple):
     def is_server_error(self) -> bool:
         """Whether a server has answered with an error that is not about a condition. It may be indeterminate."""
         has_code = self.field("code") is not None or self.field("status") is not None
-        return self.is_refusal or (self.reply is Reply.FAILED and has_code)
+        return not is_unanswered(self.error) and (self.is_refusal or (self.reply is Reply.FAILED and has_code))
 
     @property
     def has_hung(self) -> bool:

@@ -225,6 +225,7 @@ def test_only_the_errors_of_running_servers_outside_the_faults_are_quoted() -> N
     script = Script().phase("heal", 10).steady(0, 10, ["web1"]).fault("kill-1", 2, 3, ["web1"])
     script.op(2.5, "web1", FAIL, error="during the fault").op(4, "web1", INFO, error=TIMEOUT)
     script.op(5, "web1", FAIL, error={"type": "not-sent"})
+    script.op(5.5, "web1", FAIL, error={"type": "broken", "text": "a connection from before the kill was reset"})
     assert not judge.run_evidence(script.history(), (), APPLICATION).refusals
     for number in range(5):
         script.op(6 + number / 10, "web1", FAIL, error={"status": 500, "text": f"segment {number} not found"})
