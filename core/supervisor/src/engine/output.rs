@@ -1,8 +1,8 @@
 //! Passes the programs' starts, exits and writes to the output log. See `world::output_log`.
 use super::Engine;
 use super::control::COMMAND;
-use super::disk::OpenFile;
 use super::disk::handles::id_of;
+use super::disk::{FileId, OpenFile};
 use super::kernel::memory::TRANSFER_MAX;
 use super::syscalls::Caller;
 use super::zygote::Program;
@@ -38,6 +38,12 @@ impl Engine {
         if let Some(log) = &mut self.world.output {
             log.write(self.clock.now(), &key, &bytes);
         }
+    }
+
+    /// Returns whether `file` receives the standard output and standard error of the caller's program.
+    pub(super) fn is_output(&self, c: Caller, file: FileId) -> bool {
+        let program = self.programs.get(&self.processes[c.process].program);
+        program.is_some_and(|program| std::fs::metadata(&program.log).is_ok_and(|data| id_of(&data) == file))
     }
 
     fn source_of(&mut self, c: Caller, file: &OpenFile) -> Option<String> {

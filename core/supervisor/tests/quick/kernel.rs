@@ -67,6 +67,8 @@ fn signal_driven_input_is_refused_only_if_a_signal_is_due() {
 fn passing_a_regular_file_is_listed_as_a_refusal() {
     let Some(of_socket) = refusals("pass-socket", "socket.send_fds(a, [b'x'], [a.fileno()])") else { return };
     assert_eq!(of_socket, [""; 0]);
+    let of_output = refusals("pass-output", "socket.send_fds(a, [b'x'], [os.dup(2)])");
+    assert_eq!(of_output, Some(vec![]));
     let of_file = refusals("pass-file", "socket.send_fds(a, [b'x'], [os.open('f', os.O_CREAT)])");
     assert_eq!(of_file, Some(vec!["sharing the offset and locks of a passed file (SCM_RIGHTS)".into()]));
 }

@@ -3,6 +3,7 @@ use super::addresses::encode;
 use super::buffers::Buffer;
 use crate::engine::Engine;
 use crate::engine::clock::{MICROSECOND, SECOND};
+use crate::engine::disk::handles::id_of;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::Caller;
@@ -159,7 +160,8 @@ impl Engine {
             return Ok(Passed::Object(object));
         }
         let file = self.reopen_descriptor(c, number)?;
-        if file.metadata().is_ok_and(|data| data.is_file()) {
+        // The output is a file only in the simulator, and every write to it appends.
+        if file.metadata().is_ok_and(|data| data.is_file() && !self.is_output(c, id_of(&data))) {
             self.ignored(c, "sharing the offset and locks of a passed file (SCM_RIGHTS)");
         }
         Ok(Passed::File(Rc::new(file)))
