@@ -132,7 +132,9 @@ class _Finder:
         # The patterns begin with a literal, which makes the search several times faster.
         self._number = re.compile(rb"%s(?<![A-Za-z\d.]%s)(?![\da-f]{3}|\.?\d)" % (value, value))
         pair = key + value
-        self._joined = re.compile(rb"%s(?:(?<=[\x00-\x08]%s)|(?<=[a-z][./:]%s))(?!\d)" % (pair, pair, pair))
+        # After the length of the whole pair, it is a single field, such as another key.
+        lengths = bytes(length for length in range(9) if length != len(self.text) + len(sought.key or ""))
+        self._joined = re.compile(rb"%s(?:(?<=[%s]%s)|(?<=[a-z][./:]%s))(?!\d)" % (pair, lengths, pair, pair))
         token = rb"(?<![A-Za-z\d.])%s(?![A-Za-z\d]|\.\d)" % key
         self._key = re.compile(token)
         self._key_before = re.compile(rb"%s(?:[^\d\n]{1,40}|(?:(?!key).){1,80}?\Wvalue\W{1,4})\Z" % token)

@@ -37,6 +37,12 @@ def test_each_value_is_found_in_its_own_record_only(form: str, seed: int) -> Non
     assert places == {(value, value) for value in sought}
 
 
+@pytest.mark.parametrize(("lengths", "is_found"), [((1, 1), True), ((2,), False)])
+def test_a_field_with_its_own_length_is_not_split_into_key_and_value(lengths: tuple[int, ...], is_found: bool) -> None:
+    data = b"".join(struct.pack(">I", length) for length in lengths) + b"34"
+    assert bool(ValueSearch([Sought("3", "4", 0)]).find(data, 1)) is is_found
+
+
 def test_an_element_is_found_in_a_list_far_from_its_key() -> None:
     data = b'{"4": [%s]}' % b", ".join(b"%d" % number for number in range(100, 300))
     search = ValueSearch([Sought("4", "257", 0, is_element=True)])
