@@ -195,7 +195,10 @@ class Diagnosis:
         """Describes the waits during a violation."""
         moment, ends = moment_ns(self._history, anomaly), _last_events(self._history, anomaly)
         start_ns = beginning_ns(self._history, anomaly)
-        if not (ends and _is_served(ends[-1])):
+        if anomaly.type in (events.CRASH, events.FAILED_RESTART):  # other nodes wait because of it, and not the reverse
+            own = [wait for wait in self._waits.found if wait.node == anomaly.details.get("node")]
+            waits = _described(own, [moment])
+        elif not (ends and _is_served(ends[-1])):
             waits = self._waits_during(moment, ends)
         elif any(start_ns <= loss.time_ns <= moment for loss in self._losses):
             waits = []

@@ -136,6 +136,14 @@ def test_the_absence_of_waits_is_stated_only_if_all_were_recorded(tmp_path: Path
     assert Diagnosis(None, TIMEOUT).of_violation(anomaly, 3) == []
 
 
+@pytest.mark.parametrize("type", ["crash", "failed-restart"])
+def test_a_node_that_went_down_is_not_explained_by_the_waits_of_others(tmp_path: Path, type: str) -> None:
+    diagnosis = with_waits(tmp_path, TIMEOUT, wait(5, 20, node="peer"), wait(5, 20))
+    anomaly = Anomaly(type, "web exited", about_the_clients(TIMEOUT).ops, None, {"node": "web"})
+    [sentence] = diagnosis.of_violation(anomaly, 3)
+    assert sentence.startswith("On web,")
+
+
 def test_a_wrong_answer_names_only_waits_on_dead_connections(tmp_path: Path) -> None:
     history = stale_read(Script())
     diagnosis = with_waits(tmp_path, history, wait(2, 20), wait(3, 20, "gone", node="replica"))
