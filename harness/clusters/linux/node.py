@@ -255,6 +255,8 @@ class TrackedNode(ABC):
                 continue
             del self._started[pid]
             self._exits.append(Exit(self.name, daemon.name, code, self._tail(daemon)))
+            if code != 0 and not self._started:  # its leftover processes would keep the node from being restarted
+                procfs.send_signal(self.program_pids(), signal.SIGKILL)
 
     def _tail(self, daemon: Daemon, lines: int = TAIL_BYTES) -> str:
         return log_tail(self._log(daemon), lines)

@@ -348,6 +348,13 @@ class Processes(contracts.Processes):
             if node.name != killed or status != KILLED:
                 log = node_output.log_tail(node.log(daemon))
                 self._exits.append(Exit(node.name, daemon.name, status, log, self.now()))
+                if status != 0 and self._has_only_leftovers(node):
+                    self._control.ask("kill", node=node.name)
+
+    def _has_only_leftovers(self, node: Node) -> bool:
+        """Returns whether processes have outlived all programs of a node. They would keep it from being restarted."""
+        has_program = any(node.program(daemon) in self._started for daemon in node.daemons)
+        return not has_program and self.states()[node.name] == RUNNING
 
     def _named(self, nodes: Sequence[str]) -> list[Node]:
         return [self.nodes[node] for node in check_nodes(self.nodes, nodes)]
