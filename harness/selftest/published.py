@@ -279,8 +279,8 @@ Large servers need minutes. A bug's name links to its file, which has its explan
 
 _OTHER_FINDINGS = """## Other findings
 
-[The summary](../bugs/findings/summary.md) has {count} further failures that splitbrain has found in released \
-software. We have not reported them upstream, and tested no power loss on real hardware.
+[The summary](../bugs/findings/summary.md) has {count} further failures in released software. We have not reported \
+them upstream, and tested no power loss on real hardware.
 """
 
 _CUSTOM_BUGS = """## Describe another bug
