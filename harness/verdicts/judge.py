@@ -38,7 +38,7 @@ from splitbrain.harness.history.events import (
     markers,
 )
 from splitbrain.harness.history.faults import Effect, Status, fault_spans, nemesis_ops, phase_marks
-from splitbrain.harness.history.operation import PHASE, REPLICAS, RIVAL, WRONG_ANSWER, Operation, rows_with_error
+from splitbrain.harness.history.operation import PHASE, READ, REPLICAS, RIVAL, WRONG_ANSWER, Operation, rows_with_error
 from splitbrain.harness.verdicts import recovery, rule
 from splitbrain.harness.verdicts.coverage import (
     CountsTrueRefusals,
@@ -190,6 +190,8 @@ def judge(
         judging = checker if planned.awaits_every_node else checker._excusing_lag()
         if tested[flow].is_cut_short:
             judging = CutOff(name, judging)
+        elif checker.judges_final_reads and checker.provisional_anomalies:
+            judging = _Settled(judging)
         checks[key] = _check(judging, selected[flow], budget, deadline - time.monotonic() - reserved)
     return [_verdict(claim, checker, checks[key], tested[flow]) for key, claim, flow, checker in made]
 
@@ -557,3 +559,33 @@ def _without_final_phase(history: History) -> History:
     """Returns the history in which the rounds of final reads so far are ordinary reads."""
     marks = {op.index for op in nemesis_ops(history) if (op.f, op.value) == (PHASE, "final")}
     return history.select(row for row, index in enumerate(history.column("index")) if index not in marks)
+
+
+@dataclass(frozen=True, slots=True)
+class _Settled(Checker):
+    """Withdraws the provisional anomalies of keys whose final reads all failed. Earlier reads may have been stale."""
+
+    checker: Checker
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        result = self.checker.check(history, budget=budget)
+        if result.verdict is not Verdict.FAIL or not result.anomalies:
+            return result
+        unread, provisional = _unread_keys(history), self.checker.provisional_anomalies or ()
+        standing = [one for one in result.anomalies if not (one.type in provisional and one.key in unread)]
+        if len(standing) == len(result.anomalies):
+            return result
+        if standing:
+            return Result(Verdict.FAIL, result.model, standing, why=standing[0].message)
+        why = f"no final read of key {result.anomalies[0].key} succeeded, so its missing writes may only have been late"
+        return Result(Verdict.INCONCLUSIVE, result.model, why=why)
+
+
+def _unread_keys(history: History) -> set[str]:
+    """Returns the keys that a finished run has tried in vain to read since the end of its load."""
+    marks, answers = phase_marks(history), client_answers(history)
+    if "settle" not in marks or "end" not in marks:
+        return set()
+    reads = [row for row in answers.between(marks["settle"].time, None) if answers.effect[row] is READ]
+    unread = {answers.key[row] for row in reads} - {answers.key[row] for row in reads if answers.served[row]}
+    return {answers.keys[key] for key in unread if key >= 0}

@@ -26,7 +26,7 @@ from splitbrain.harness.verdicts.judge import ClaimVerdict
 from splitbrain.targets.toy import EVERYTHING, Toy
 from tests.quality.verdicts import slow_stores
 from tests.quality.verdicts.test_generated import WORKLOADS
-from tests.support.histories import Script
+from tests.support.histories import INFO, Script
 from tests.support.tiers import examples
 
 _PLAN = {"target": "raft", "nodes": 3, "concurrency": 3, "time": 3, "timeout": 1, "settle": 1, "patience": 90}
@@ -189,3 +189,18 @@ def test_a_message_that_was_not_polled_is_lost_only_if_the_run_has_ended(
     script.phase("catch-up", 7).op(8, f="poll", key=None, value=[["poll", {"0": [[1, 1]]}]])
     claim = judged(script.phase("end", 9) if has_ended else script, "log", "log")
     assert (claim.verdict, [found.type for found in claim.anomalies]) == (verdict, anomalies)
+
+
+@pytest.mark.parametrize(
+    ("workload", "f", "expect"),
+    [("set", "add", "set-full"), ("chat", "send", "no_lost_message"), ("cart", "add", "cart")],
+)
+@pytest.mark.parametrize("is_answered", [False, True])
+def test_a_stale_read_is_no_loss_if_every_final_read_of_its_key_fails(
+    workload: str, f: str, expect: str, is_answered: bool
+) -> None:
+    script = Script().op(1, f=f, value=1).op(1.1, "n2", value=[]).op(7, type=INFO).phase("end", 9)
+    script.op(2, f=f, key="other", value=2).op(7, key="other", value=[2])
+    claim = judged(script.op(8, value=[]) if is_answered else script, workload, expect)
+    assert claim.verdict is (Verdict.FAIL if is_answered else Verdict.INCONCLUSIVE)
+    assert bool(claim.anomalies) == is_answered
