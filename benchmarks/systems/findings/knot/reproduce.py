@@ -1,22 +1,23 @@
-"""Updates a zone on a full disk, frees the space, and restarts the server. The control leaves the disk with room.
+"""Restarts the server after an update on a full disk, and after a power loss. The control has neither.
 
-The disk is a small tmpfs, in a mount namespace of this script.
+The disk is a small tmpfs, in a mount namespace of this script. The power loss replaces the zone file's data by zeros,
+as ext4 may, unless `strace` has seen a sync of that file.
 """
 
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 
 from benchmarks.systems.findings.knot.client import Client
-from benchmarks.systems.findings.loopback import HOST, PATIENCE_S, free_port, running, wait_until
+from benchmarks.systems.findings.loopback import HOST, free_port, running, wait_until
 
 PROGRAMS = Path(__file__).parent / "env/usr"
-ENVIRONMENT = {"LD_LIBRARY_PATH": str(PROGRAMS / "lib/x86_64-linux-gnu")}
+ENVIRONMENT = os.environ | {"LD_LIBRARY_PATH": str(PROGRAMS / "lib/x86_64-linux-gnu")}
 DISK_BYTES = 8 << 20
 
 UPDATES = 50
@@ -54,16 +55,14 @@ def mounted(disk: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def serving(folder: Path) -> Iterator[Client]:
-    """Starts the server, waits until it has tried to load the zone, and stops it with SIGTERM."""
+def serving(folder: Path, tracer: Sequence[object] = ()) -> Iterator[Client]:
+    """Starts the server, waits until it has tried to load the zone, and kills it."""
     port, log = free_port(), folder / "log"
     log.write_text("")
     (folder / "knot.conf").write_text(SETTINGS.format(host=HOST, port=port, folder=folder))
-    with running([PROGRAMS / "sbin/knotd", "-c", folder / "knot.conf"], port, env=ENVIRONMENT) as server:
+    with running([*tracer, PROGRAMS / "sbin/knotd", "-c", folder / "knot.conf"], port, env=ENVIRONMENT):
         wait_until(lambda: "] loaded, serial" in log.read_text() or "'load' failed" in log.read_text())
         yield Client(HOST, port, [SimpleNamespace(role="primary", host=HOST, port=port)])
-        server.terminate()
-        server.wait(PATIENCE_S)
 
 
 def update(folder: Path, client: Client, number: int) -> None:
@@ -72,18 +71,23 @@ def update(folder: Path, client: Client, number: int) -> None:
     wait_until(lambda: f"zone file updated, serial {number} -> " in (folder / "log").read_text())
 
 
-def restart_after_an_update(folder: Path, is_full: bool) -> str:
+def restart_after_an_update(folder: Path, fault: str) -> str:
+    tracer = ["strace", "-D", "-f", "-y", "-e", "trace=fsync,fdatasync", "-o", folder / "syncs"]
     with mounted(folder / "disk") as disk:
         zone, filler = disk / "example.test.zone", disk / "filler"
         zone.write_text(ZONE)
-        with serving(folder) as client:
+        with serving(folder, tracer) as client:
             for number in range(1, UPDATES + 1):
                 update(folder, client, number)
             with suppress(OSError):
-                filler.write_bytes(bytes(DISK_BYTES if is_full else DISK_BYTES // 2))
+                filler.write_bytes(bytes(DISK_BYTES if fault == "a full disk" else DISK_BYTES // 2))
             update(folder, client, UPDATES + 1)
             filler.unlink()
-        state = "has data" if zone.stat().st_size else "is empty"
+        syncs = (folder / "syncs").read_text()
+        assert "journal/data.mdb" in syncs, "strace sees the syncs"
+        if fault == "a power loss" and zone.name not in syncs:
+            zone.write_bytes(bytes(zone.stat().st_size))
+        state = "has records" if any(zone.read_bytes()) else "has zeros" if zone.read_bytes() else "is empty"
         with serving(folder) as client:
             try:
                 answer = f"{len(client.read(0))} of {UPDATES + 1} records"
@@ -94,6 +98,6 @@ def restart_after_an_update(folder: Path, is_full: bool) -> str:
 
 if sys.argv[1:] != ["unshared"]:
     os.execvp("unshare", ["unshare", "--map-root-user", "--mount", sys.executable, "-m", __spec__.name, "unshared"])
-for case, is_full in (("on a full disk", True), ("with free space", False)):
+for fault in ("a full disk", "a power loss", "only a kill"):
     with TemporaryDirectory() as folder:
-        print(f"updated {case}: {restart_after_an_update(Path(folder), is_full)}")
+        print(f"after {fault}: {restart_after_an_update(Path(folder), fault)}")
