@@ -11,7 +11,7 @@ PYTEST_DONT_REWRITE keeps pytest from warning if this package is imported before
 from functools import cache
 from importlib import import_module
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 
 @cache

@@ -1,3 +1,4 @@
+# After a fault, a replica forgets its primary, which then refuses all writes.
 target: target.yaml
 workload: {name: read-write, rate: 20, keys: 6}
 script:

@@ -1,3 +1,4 @@
+# After a fault, Redis restores a backup that is older than the claim's loss window.
 target: target.yaml
 workload: {name: set, rate: 20, keys: 2}
 script:

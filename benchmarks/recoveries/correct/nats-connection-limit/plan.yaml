@@ -1,3 +1,4 @@
+# NATS admits seven connections for ten clients.
 target: target.yaml
 workload: {name: set, rate: 15, keys: 2}
 script:

@@ -1,3 +1,4 @@
+# Crashes undo up to 600 ms of commits, and the claim allows 2 s.
 target: target.yaml
 workload: {name: set, rate: 30, keys: 2}
 script:

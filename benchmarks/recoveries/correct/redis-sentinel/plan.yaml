@@ -1,3 +1,4 @@
+# Sentinel replaces the primary after 30 s, and the claim allows 5 s of losses.
 target: target.yaml
 workload: {name: set, rate: 10, keys: 2}
 script:

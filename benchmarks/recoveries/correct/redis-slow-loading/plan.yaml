@@ -1,3 +1,4 @@
+# Redis needs about 40 s to replay its log.
 target: target.yaml
 workload: {name: read-write, rate: 20, keys: 8}
 script:
