@@ -30,7 +30,7 @@ FINDINGS = [
     pytest.param("dramatiq", {"lost"}, marks=[needs("redis-server")], id="dramatiq"),
     pytest.param("duckdb", {"failed-restart"}, marks=[needs("strace")], id="duckdb"),
     pytest.param("garage", {"no-service"}, marks=[needs("micromamba")], id="garage"),
-    pytest.param("knot", {"no-service"}, marks=[needs("apt-get", "unshare")], id="knot"),
+    pytest.param("knot", {"no-service"}, marks=[needs("apt-get", "strace", "unshare")], id="knot"),
     pytest.param("litestream", {"lost-write", "stale-read"}, marks=[needs("micromamba", "strace")], id="litestream"),
     pytest.param("miniflux", {"lost-update"}, marks=[needs("go", "psql", "curl")], id="miniflux"),
     pytest.param("mnesia", {"stale-read"}, marks=[needs("micromamba", "unshare")], id="mnesia"),
