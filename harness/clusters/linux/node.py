@@ -104,6 +104,9 @@ class ServiceNode(Protocol):
 
 _T = TypeVar("_T")
 
+LEFTOVERS_S = 0.1
+"""The time that the processes which outlive a node's failed program get. A logger has yet to write its last words."""
+
 
 class CannotExecute(ClusterError):
     """The error for a program that does not exist or is not executable."""
@@ -254,9 +257,10 @@ class TrackedNode(ABC):
             if code is None or (code == 0 and daemon.port and len(self.daemons) == 1 and self.program_pids()):
                 continue
             del self._started[pid]
-            self._exits.append(Exit(self.name, daemon.name, code, self._tail(daemon)))
             if code != 0 and not self._started:  # its leftover processes would keep the node from being restarted
+                procfs.wait_gone(self.program_pids(), LEFTOVERS_S)
                 procfs.send_signal(self.program_pids(), signal.SIGKILL)
+            self._exits.append(Exit(self.name, daemon.name, code, self._tail(daemon)))
 
     def _tail(self, daemon: Daemon, lines: int = TAIL_BYTES) -> str:
         return log_tail(self._log(daemon), lines)

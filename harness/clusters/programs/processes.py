@@ -13,7 +13,7 @@ from typing import Any
 from splitbrain.harness.basics.errors import ClusterError, NodeError, check_nodes
 from splitbrain.harness.basics.text import status_in_words
 from splitbrain.harness.clusters.linux import node_output
-from splitbrain.harness.clusters.linux.node import as_program, dial, user_of
+from splitbrain.harness.clusters.linux.node import LEFTOVERS_S, as_program, dial, user_of
 from splitbrain.harness.clusters.linux.node_output import ReportFiles, Reports, UnfinishedOutput, locate_reports
 from splitbrain.harness.clusters.programs.children import Child, victim
 from splitbrain.harness.clusters.programs.configuration import PATH, Node, View, launch
@@ -68,6 +68,7 @@ class Processes(contracts.Processes):
         self._kills: Counter[str] = Counter()
         self._starts: Counter[str] = Counter()
         self._launching: set[str] = set()
+        self._with_leftovers: set[str] = set()
         self._started: dict[str, tuple[Node, Daemon]] = {}
         self._exits: list[Exit] = []
         # An exit thus has the time at which the supervisor logs it, and not that of the next poll.
@@ -88,7 +89,9 @@ class Processes(contracts.Processes):
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Kills all processes of the nodes immediately."""
-        return self._change("kill", nodes, allowed=(RUNNING, PAUSED), wanted=STOPPED)
+        evidence = self._change("kill", nodes, allowed=(RUNNING, PAUSED), wanted=STOPPED)
+        self._with_leftovers.difference_update(nodes)
+        return evidence
 
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
         [named] = self._named([node])
@@ -208,6 +211,7 @@ class Processes(contracts.Processes):
         evidence: dict[str, Evidence] = {}
         starting: list[Node] = []
         for node in self._named(nodes):
+            self._end_leftovers(node.name)
             state = self.states()[node.name]
             if node.name in self._launching:
                 evidence[node.name] = Evidence(Status.SKIPPED, why="the node was starting")
@@ -349,12 +353,25 @@ class Processes(contracts.Processes):
                 log = node_output.log_tail(node.log(daemon))
                 self._exits.append(Exit(node.name, daemon.name, status, log, self.now()))
                 if status != 0 and self._has_only_leftovers(node):
-                    self._control.ask("kill", node=node.name)
+                    self._with_leftovers.add(node.name)
+                    asyncio.get_running_loop().call_later(LEFTOVERS_S, self._end_leftovers, node.name)
 
     def _has_only_leftovers(self, node: Node) -> bool:
         """Returns whether processes have outlived all programs of a node. They would keep it from being restarted."""
         has_program = any(node.program(daemon) in self._started for daemon in node.daemons)
-        return not has_program and self.states()[node.name] == RUNNING
+        return not has_program and self.states()[node.name] != STOPPED
+
+    def _end_leftovers(self, node: str) -> None:
+        """Kills those processes, if there are any and no fault has paused them. The node's commands go on."""
+        if node not in self._with_leftovers:
+            return
+        if self.states()[node] == PAUSED:
+            asyncio.get_running_loop().call_later(LEFTOVERS_S, self._end_leftovers, node)
+            return
+        self._with_leftovers.remove(node)
+        while children := self._children(node):
+            for child in children:
+                self._control.ask("kill", node=node, serial=child.serial)
 
     def _named(self, nodes: Sequence[str]) -> list[Node]:
         return [self.nodes[node] for node in check_nodes(self.nodes, nodes)]
