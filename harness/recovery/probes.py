@@ -280,12 +280,13 @@ class Probes:
         return Deferred(phase)
 
     def _needs_no_wait(self, history: History) -> bool:
-        """A system may stop for good after damage to its files, and cannot recover while a node stays down.
+        """A system may stop for good after damage to its files, and cannot serve if all serving nodes stay down.
 
-        After a wrong answer, the run has failed anyway.
+        After a wrong answer, the run has failed anyway. Without a wait, no shortfall is recorded.
         """
         is_damaged = any(fault.has(Effect.DAMAGES) for fault in recovery.injected_faults(history))
-        if is_damaged or down_for_good(history, self._experiment.system):
+        system = self._experiment.system
+        if is_damaged or down_for_good(history, system).issuperset(system.serving):
             return True
         return any(has_wrong_answer(claim.expect, history) for claim in self._experiment.claims)
 
