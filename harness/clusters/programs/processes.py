@@ -369,9 +369,8 @@ class Processes(contracts.Processes):
             asyncio.get_running_loop().call_later(LEFTOVERS_S, self._end_leftovers, node)
             return
         self._with_leftovers.remove(node)
-        while children := self._children(node):
-            for child in children:
-                self._control.ask("kill", node=node, serial=child.serial)
+        for child in self._children(node):  # none can fork meanwhile, because the harness keeps its turn
+            self._control.ask("kill", node=node, serial=child.serial)
 
     def _named(self, nodes: Sequence[str]) -> list[Node]:
         return [self.nodes[node] for node in check_nodes(self.nodes, nodes)]
