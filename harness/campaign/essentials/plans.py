@@ -281,9 +281,15 @@ def _stop(subject: Subject, essential: Essential) -> Step:
     """Returns a stop of a role. A group also gets the time to agree on a leader before it."""
     is_group = any(essential.role in group or not subject.has_roles for group in subject.groups)
     after_s = _SERVICE_S + subject.restart_s + (subject.recovery_s if is_group else 0)
-    failover_s = subject.profile.failover_s if is_group and subject.profile.failover_ending is Ending.FAILOVER else 0
-    lasts_s = max(_PAUSE_S, _PAUSE_FAILOVERS * (failover_s or 0)) if essential.family == "pause" else _DOWNTIME_S
+    lasts_s = _pause_s(subject, is_group) if essential.family == "pause" else _DOWNTIME_S
     return Step(_stopping_fault(subject, essential, is_group), lasts_s, essential.variant or "short outage", after_s)
+
+
+def _pause_s(subject: Subject, is_group: bool) -> float:
+    """A longer pause might not fit into a load whose length the user has set, and no stop would then be tried."""
+    if not is_group or subject.profile.failover_ending is not Ending.FAILOVER or subject.space.bounds.time_s:
+        return _PAUSE_S
+    return max(_PAUSE_S, subject.waiting_s(_PAUSE_FAILOVERS * (subject.profile.failover_s or 0)))
 
 
 def _stopping_fault(subject: Subject, essential: Essential, is_group: bool) -> PluginSpec:

@@ -238,6 +238,14 @@ def test_the_pause_of_a_leader_outlasts_its_failover(failover_s: float) -> None:
     assert failover_s + 1 < pause.lasts < first.plan.time
 
 
+def test_the_pause_of_a_leader_fits_into_the_time_that_the_user_has_set() -> None:
+    raft = menu(PluginSpec(name="raft"), Bounds(workloads=("set",), time_s=20))
+    profile = Profile.model_validate(GROUP.model_dump() | {"failover_s": 8, "failover_ending": "failover"})
+    [first] = plans_for_missing(Subject(raft, profile, 0, Random(1)), [Essential("fault", "a pause", "pause")], ())
+    [pause] = first.plan.script
+    assert pause.at + pause.lasts < first.plan.time == 20
+
+
 def at_point(name: str, times: int, role: str = "db") -> FaultCount:
     place = Place(PlaceKind.CRASH_POINT, role, name=name)
     return FaultCount.of(Disturbance.at_point("power", "everything", place), times=times)
