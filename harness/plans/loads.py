@@ -90,7 +90,7 @@ class Offer:
         if workload not in self.workloads and not (workload == PROBE and self.to_probe):
             raise Unsupported(
                 f"target {target_name!r} has no client for workload {workload!r}: "
-                f"{did_you_mean(workload, self.workloads)}it has {name_list(self.workloads)}"
+                f"{did_you_mean(workload, self.workloads)}its workloads are {name_list(self.workloads)}"
             )
 
 
