@@ -69,6 +69,8 @@ class EarlierFailures:
 
     verifications: list[Verification] = field(default_factory=list)
     plans: list[Plan] = field(default_factory=list)
+    interrupt: KeyboardInterrupt | None = None
+    """What has ended the tests early. The command then reports them as they stand, and begins no search."""
 
 
 class _Progress(Ticker):
@@ -78,6 +80,9 @@ class _Progress(Ticker):
         if (verification := self.verification) is None:
             return "starting"
         passes = f": {verification.passed} of {verification.needed} runs have passed" if verification.old else ""
+        progress = verification.progress
+        if further := progress.passed_as_recorded + progress.passed_harder + progress.passed_crashing:
+            passes += f", and {further} with more faults or a larger load"
         return f"testing whether the earlier failure is gone{passes}"
 
 
@@ -85,8 +90,12 @@ def retest(
     spaces: Sequence[SearchSpace], record: Record, settings: Settings, began_s: float
 ) -> tuple[EarlierFailures, Settings]:
     """Tests whether each unresolved failure is gone. Also returns the settings with what the search may use in all."""
-    with _Progress() as progress:
-        earlier = _retested(spaces, record, settings, progress)
+    earlier = EarlierFailures()
+    try:
+        with _Progress() as progress:
+            _retest(earlier, spaces, record, settings, progress)
+    except KeyboardInterrupt as interrupt:
+        earlier.interrupt = interrupt
     if not earlier.verifications:
         return earlier, settings
     return earlier, replace(
@@ -100,11 +109,10 @@ def _with_share_left(limit_s: float, used_s: float) -> float:
     return max(limit_s, math.ceil(used_s + _SEARCH_SHARE_MIN * limit_s)) if math.isfinite(limit_s) else limit_s
 
 
-def _retested(
-    spaces: Sequence[SearchSpace], record: Record, settings: Settings, progress: _Progress
-) -> EarlierFailures:
+def _retest(
+    earlier: EarlierFailures, spaces: Sequence[SearchSpace], record: Record, settings: Settings, progress: _Progress
+) -> None:
     """A mere delay is only run again, if the user now allows more time."""
-    earlier = EarlierFailures()
     named = spaces[0].bounds.families
     second_faults = [family for family in SECOND_FAULTS if named is None or family in named]
     recovery_s = settings.recovery_s or default_patience_s(spaces[0].recovery_s)
@@ -117,15 +125,14 @@ def _retested(
         for verification in verifications:
             verification.second_faults = second_faults
             progress.verification = verification
-            _test(verification, settings)
             earlier.verifications.append(verification)
+            _test(verification, settings)
             if verification.failing:
                 earlier.plans.insert(0, _failing_plan(verification, verification.failing))
-                return earlier
+                return
         is_gone = all(verification.verdict is Verdict.PASS for verification in verifications if verification.old)
         if is_gone and is_owed:
             earlier.plans.append(verifications[0].passable(plan) if verifications else plan)
-    return earlier
 
 
 def _is_only_late(run: Run, folder: RunFolder) -> bool:

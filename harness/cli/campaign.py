@@ -176,6 +176,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         recorder.append({"call": call.to_json()})
         known_rows = KnownRows(recording.record_of_build(recorder.read()))
         try:
+            if earlier.interrupt:
+                raise earlier.interrupt
             with (
                 CampaignProgress(name, runs_max, budget_s, known_rows, runs_root, is_test=is_brief) as progress,
                 runner.running(

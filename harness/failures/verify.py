@@ -339,11 +339,13 @@ class Verification:
             first=old.next_variation if old else 0,
             confidence=self.confidence,
         )
-        while test.wants and self._take_step(pool, test):
-            pass
-        if test.veto and record.read(self.folder, self.failure).fix:  # the passes of this build are void
-            record.update(self.folder, self.failure, fix=None)
-        self.obstacle = self._obstacle_of(test)
+        try:
+            while test.wants and self._take_step(pool, test):
+                pass
+        finally:
+            if test.veto and record.read(self.folder, self.failure).fix:  # the passes of this build are void
+                record.update(self.folder, self.failure, fix=None)
+            self.obstacle = self._obstacle_of(test)
 
     def _take_step(self, pool: Attempts, test: FixTest) -> bool:
         """Makes the runs that the current step lacks, and returns whether the budget had room for any."""

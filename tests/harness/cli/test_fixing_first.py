@@ -1,6 +1,8 @@
 """`test`, a change, and `test` again, on a store whose module is edited in place."""
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -57,6 +59,33 @@ def test_only_a_fix_is_called_fixed(splitbrain: Splitbrain) -> None:
     assert f"before   {rate['failed']} of {rate['failed'] + rate['passed']} runs" in fixed.stdout
     assert "now      0 of " in fixed.stdout and "mine.py has changed" in fixed.stdout
     assert "fixes" not in splitbrain.json(*SEARCH)
+
+
+INTERRUPTED = """
+from splitbrain.__main__ import main
+from splitbrain.harness.failures.verify import FixTest
+
+note = FixTest.note
+
+def note_two(test, *arguments, **keywords):
+    if test.tries == 2:
+        raise KeyboardInterrupt
+    return note(test, *arguments, **keywords)
+
+FixTest.note = note_two
+main()
+"""
+
+
+def test_an_interrupted_test_of_a_fix_prints_its_runs_and_does_not_pass(splitbrain: Splitbrain) -> None:
+    build(splitbrain, BUG)
+    assert splitbrain(*SEARCH).returncode == 1
+    build(splitbrain, "")
+    command, variables = [sys.executable, "-c", INTERRUPTED, *SEARCH], splitbrain.environment()
+    stopped = subprocess.run(command, cwd=splitbrain.folder, env=variables, capture_output=True, text=True, check=False)
+    assert stopped.returncode == 130, stopped.stdout + stopped.stderr
+    assert "now      0 of 2 did" in stopped.stdout, stopped.stdout
+    assert "the earlier failure is fixed" in splitbrain(*SEARCH).stdout
 
 
 def test_without_a_rate_a_pass_is_not_called_a_fix(splitbrain: Splitbrain) -> None:
