@@ -1,13 +1,14 @@
 """Every option of every bundled nemesis either changes a fault, or is refused. Nothing here lists the options.
 
-They come from the signatures, and their values from the examples in the docstrings. Each is tried alone, and beside
-each value of each other option.
+They come from the signatures, and their values from the docstrings and the default choices. Each is tried alone, and
+beside each value of each other option.
 """
 
 import json
 import re
 from collections.abc import Iterator
 from functools import cache
+from itertools import chain
 from typing import Any, get_args
 
 import pytest
@@ -101,8 +102,10 @@ class Trial:
 
     def _examples(self, option: str) -> list[str]:
         classes = self._factory.__mro__[:-1]
-        meanings = [declared.meaning for base in classes for declared in options_of(base) if declared.name == option]
-        return list(dict.fromkeys(re.findall(r"`([^`]+)`", " ".join(meanings))))
+        declarations = [declared for base in classes for declared in options_of(base) if declared.name == option]
+        quoted = re.findall(r"`([^`]+)`", " ".join(declared.meaning for declared in declarations))
+        defaults = (declared.default for declared in declarations if isinstance(declared.default, tuple))
+        return list(dict.fromkeys([*quoted, *chain.from_iterable(defaults)]))
 
     def _made(self, options: dict[str, Any]) -> Any:
         """Returns the nemesis, or None if the options are invalid."""
