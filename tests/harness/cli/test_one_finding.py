@@ -35,7 +35,7 @@ FAILING = (
 )
 """A target, a workload, a fault, and a claim that they violate with any seed."""
 
-STEP = re.compile(r" *(\d+\.\d{3}) s  ([✗ ]) (.*)")
+STEP = re.compile(r" *(-?\d+\.\d{3}) s  ([✗ ]) (.*)")
 
 
 class View(NamedTuple):
