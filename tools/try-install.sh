@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs splitbrain into a temporary virtual environment and runs its main commands there:
-#   tools/try-install.sh PYTHON SOURCE [--without-readme]
+#   tools/try-install.sh PYTHON SOURCE [--short | --without-readme]
 # SOURCE is a pip requirement: a wheel, a source archive, git+file:///...
 # Installing a wheel does not need Rust. The temporary files are removed on exit.
 set -eu
@@ -42,7 +42,7 @@ if [ "$(uname)" != Linux ]; then
     docker version >/dev/null 2>&1 || { echo "skipping the rest, which needs Linux or a Docker engine"; exit 0; }
     launcher="splitbrain linux"
 fi
-[ "${3:-}" = --without-readme ] || python -B "$checkout/tests/product/docs/readme_examples.py"
+[ "${3:-}" = --without-readme ] || python -B "$checkout/tests/product/docs/readme_examples.py" ${3:+"$3"}
 
 # A scenario, in a project outside the checkout. root runs it as another user, if that user may run this Python.
 mkdir "$place/project"

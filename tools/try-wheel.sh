@@ -1,10 +1,10 @@
 #!/bin/sh
-# Tests the wheel in dist/ with each supported Python version that is installed: tools/try-wheel.sh [--oldest]
-# With --oldest, it stops after the first version.
+# Tests the wheel in dist/ with each supported Python version that is installed: tools/try-wheel.sh [--short]
+# With --short, it stops after the first version, and passes the option on.
 set -eu
 cd "$(dirname "$0")/.."
 tried=0
-shorter=
+shorter=${1:-}
 for version in 3.14 3.15; do
     # The system's Python comes first, because every user may run it.
     for python in "/usr/bin/python$version" "python$version" "${PYENV_ROOT:-$HOME/.pyenv}"/versions/"$version".*/bin/python; do
@@ -12,7 +12,7 @@ for version in 3.14 3.15; do
             tools/try-install.sh "$python" dist/splitbrain-*.whl $shorter
             shorter=--without-readme # its examples take most of the time, so only the first Python runs them
             tried=$((tried + 1))
-            [ "${1:-}" != --oldest ] || exit 0
+            [ "${1:-}" != --short ] || exit 0
             break
         fi
     done
