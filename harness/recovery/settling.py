@@ -391,9 +391,7 @@ def _bound_ns(claim: Claim, history: History) -> int | None:
     bound_s = stated_bound_s(claim.expect)
     if bound_s is None:
         return None
-    heals_ns = (fault.healed_at_ns or 0 for fault in faults.fault_spans(history))
-    healed_ns = max([faults.phase_marks(history)["heal"].time, *heals_ns])
-    return Stalls.of(history).deadline_ns(healed_ns, round((bound_s + JUST_AFTER_S) * 1e9))
+    return Stalls.of(history).deadline_ns(recovery.left_alone_ns(history), round((bound_s + JUST_AFTER_S) * 1e9))
 
 
 def with_time_waited(verdicts: list[ClaimVerdict], experiment: Experiment, history: History) -> list[ClaimVerdict]:

@@ -40,6 +40,18 @@ def last_heal_ns(history: History) -> int:
     return min(healed_ns, settle.time) if settle else healed_ns
 
 
+def left_alone_ns(history: History) -> int:
+    """Returns the time from which replicas can converge: the last heal, or the end of the writes that were sent later.
+
+    The harness itself sends those, if it continues the load to test a recovery. The history must have a phase "heal".
+    """
+    marks, answers = phase_marks(history), client_answers(history)
+    continued = answers.between(marks["heal"].time + 1, marks["settle"].time) if "settle" in marks else range(0)
+    writes_ns = (answers.completed_ns[row] for row in continued if answers.effect[row] is not READ)
+    heals_ns = (fault.healed_at_ns or 0 for fault in fault_spans(history))
+    return max([marks["heal"].time, *heals_ns, *writes_ns])
+
+
 type Counts = Mapping[str, Sequence[int]]
 """For each node, the number of its bad requests and that of all its requests."""
 
