@@ -8,12 +8,11 @@ value, or None if there is no such read. This time is a lower bound on the conve
 proves a violation. `agreed_by_s` is an upper bound: the time by which every node had returned the value of every
 converged key.
 
-Without `within`, all final reads must agree. With `within`, the deadline is that long after the heal, or after the last
-write of a load that has gone on since. All reads invoked after the deadline must agree. If the nodes' last reads
-disagree but all differing reads precede the deadline, the result is inconclusive. So it is if a node first returned the
-expected value after the deadline: the harness reads at the deadline for that reason (`harness.recovery.settling`). A
-node without a client is read only after the final reads, so it must agree by then. A node that is no longer a member is
-left out.
+Without `within`, all final reads must agree. With `within`, the deadline is that long after the heal, and all reads
+invoked after the deadline must agree. If the nodes' last reads disagree but all differing reads precede the deadline,
+the result is inconclusive. So it is if a node first returned the expected value after the deadline: the harness reads
+at the deadline for that reason (`harness.recovery.settling`). A node without a client is
+read only after the final reads, so it must agree by then. A node that is no longer a member is left out.
 
 A read-only transaction counts as a read of each of its keys. Clients may all be led to one primary, so the result also
 depends on the reads of each server's own copy, if the run has made them.
@@ -34,7 +33,7 @@ from splitbrain.harness.basics.units import duration_s
 from splitbrain.harness.basics.verdict import Verdict
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.target import is_by_reads, recorded_comparison
-from splitbrain.harness.history.faults import phase_marks
+from splitbrain.harness.history.faults import fault_spans, phase_marks
 from splitbrain.harness.history.operation import Operation, Type
 from splitbrain.harness.verdicts import recovery
 from splitbrain.harness.verdicts.attempts import TXN
@@ -54,7 +53,7 @@ class Convergence(Checker):
     """Convergence: after all faults are healed, all nodes return the same values.
 
     Args:
-        within: how long after the last heal or write reads may differ, such as `5s`; by default until the final reads.
+        within: how long after the last heal reads may differ, such as `5s`; by default until the final reads.
         read: name of the workload's read operation.
     """
 
@@ -98,7 +97,7 @@ class Convergence(Checker):
         limit_ns: int | None = None
         seen_by_ns: dict[str, int] | None = None
         if self.within_s is not None:
-            healed_ns = recovery.left_alone_ns(history)
+            healed_ns = max([heal.time, *(fault.healed_at_ns or 0 for fault in fault_spans(history))])
             limit_ns = healed_ns + round(self.within_s * 1e9)
             seen_by_ns = _ends_of_rounds(found.values(), healed_ns, round(self.within_s * 1e9))
             seen_by_ns |= {str(invoked.node): sys.maxsize for invoked, _ in extra}
