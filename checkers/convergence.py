@@ -14,6 +14,9 @@ the result is inconclusive. So it is if a node first returned the expected value
 at the deadline for that reason (`harness.recovery.settling`). A node without a client is
 read only after the final reads, so it must agree by then. A node that is no longer a member is left out.
 
+If the harness has continued the load to test a recovery, its writes make reads differ too. A violation then needs a
+read that still differs `within` after the last of those writes. They never extend the deadline for a pass.
+
 A read-only transaction counts as a read of each of its keys. Clients may all be led to one primary, so the result also
 depends on the reads of each server's own copy, if the run has made them.
 """
@@ -94,15 +97,21 @@ class Convergence(Checker):
         for invoked, completed in extra:
             if invoked.key in found:  # the others belong to another flow
                 found[invoked.key].take(invoked, completed, final=True)
-        limit_ns: int | None = None
-        seen_by_ns: dict[str, int] | None = None
-        if self.within_s is not None:
-            healed_ns = max([heal.time, *(fault.healed_at_ns or 0 for fault in fault_spans(history))])
-            limit_ns = healed_ns + round(self.within_s * 1e9)
-            seen_by_ns = _ends_of_rounds(found.values(), healed_ns, round(self.within_s * 1e9))
-            seen_by_ns |= {str(invoked.node): sys.maxsize for invoked, _ in extra}
-        findings = [_judged(key, heal.time, limit_ns, seen_by_ns) for key in found.values()]
-        return _with_standbys(self._result(findings), history, budget)
+
+        def judged_from(since_ns: int) -> Result:
+            limit_ns: int | None = None
+            seen_by_ns: dict[str, int] | None = None
+            if self.within_s is not None:
+                limit_ns = since_ns + round(self.within_s * 1e9)
+                seen_by_ns = _ends_of_rounds(found.values(), since_ns, round(self.within_s * 1e9))
+                seen_by_ns |= {str(invoked.node): sys.maxsize for invoked, _ in extra}
+            return self._result([_judged(key, heal.time, limit_ns, seen_by_ns) for key in found.values()])
+
+        result = judged_from(max([heal.time, *(fault.healed_at_ns or 0 for fault in fault_spans(history))]))
+        if result.verdict is Verdict.FAIL and judged_from(recovery.left_alone_ns(history)).verdict is not Verdict.FAIL:
+            why = "the load went on writing after the last heal, which may explain the reads that differed"
+            result = Result(Verdict.INCONCLUSIVE, "converges", (), result.stats, why)
+        return _with_standbys(result, history, budget)
 
     def _result(self, findings: Sequence[_Finding]) -> Result:
         late = [one.last_disagreement_s for one in findings if one.last_disagreement_s is not None]

@@ -26,6 +26,14 @@ def test_replicas_are_read_at_the_deadline(tmp_path: Path, gossip_ms: int, verdi
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("gossip_ms", [100, 1500])
+def test_writes_after_the_heal_neither_violate_nor_extend_the_deadline(tmp_path: Path, gossip_ms: int) -> None:
+    target, workload = {"name": "crdt", "gossip_ms": gossip_ms}, {"name": "set", "rate": 20, "keys": 2}
+    fields = {"time": 3, "settle": 15, "recovery_check": "busy", "expect": [{"converges": {"within": "1s"}}]}
+    assert verdicts(tmp_path, target, "partition", workload=workload, **fields) == {Verdict.INCONCLUSIVE}
+
+
+@pytest.mark.system
 @pytest.mark.parametrize(("within", "verdict"), [("1s", Verdict.FAIL), ("8s", Verdict.PASS)])
 def test_the_last_heal_is_measured(tmp_path: Path, within: str, verdict: Verdict) -> None:
     target, workload = {"name": "raft", "election_ms": 2000}, {"name": "register", "rate": 10, "keys": 2}
