@@ -28,6 +28,7 @@ from splitbrain.harness.clusters.linux.node import PORT, node_programs, not_inst
 from splitbrain.harness.clusters.linux.services import CLIENTS_FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.services import ClientPrograms
 from splitbrain.harness.clusters.programs import supervisor
+from splitbrain.harness.clusters.programs.commands import Commands
 from splitbrain.harness.clusters.programs.configuration import (
     HARNESS,
     PATH,
@@ -41,7 +42,7 @@ from splitbrain.harness.clusters.programs.configuration import (
 )
 from splitbrain.harness.clusters.programs.disks import Disks
 from splitbrain.harness.clusters.programs.network import Network
-from splitbrain.harness.clusters.programs.processes import Commands, Processes
+from splitbrain.harness.clusters.programs.processes import Processes
 from splitbrain.harness.clusters.programs.supervisor import Control
 from splitbrain.harness.clusters.resource_limits import NO_CPU, SimulatedLimits
 from splitbrain.harness.contracts import abilities

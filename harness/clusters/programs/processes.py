@@ -1,4 +1,4 @@
-"""The processes of simulated programs: their faults, triggers, signals and one-off commands."""
+"""The processes of simulated programs: their starts, exits, signals and faults."""
 
 import asyncio
 import re
@@ -6,24 +6,20 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import count
-from pathlib import Path, PurePosixPath
 from typing import Any
 
 from splitbrain.harness.basics.errors import ClusterError, NodeError, check_nodes
 from splitbrain.harness.basics.text import status_in_words
 from splitbrain.harness.clusters.linux import node_output
-from splitbrain.harness.clusters.linux.node import LEFTOVERS_S, as_program, dial, user_of
-from splitbrain.harness.clusters.linux.node_output import ReportFiles, Reports, UnfinishedOutput, locate_reports
+from splitbrain.harness.clusters.linux.node import LEFTOVERS_S, dial, user_of
 from splitbrain.harness.clusters.programs.children import Child, victim
 from splitbrain.harness.clusters.programs.configuration import PATH, Node, View, launch
 from splitbrain.harness.clusters.programs.supervisor import Control
+from splitbrain.harness.clusters.programs.triggers import SimulatedTriggers
 from splitbrain.harness.contracts import cluster as contracts
-from splitbrain.harness.contracts.abilities import CALLS_URL, PROBE_PRIORITY
-from splitbrain.harness.contracts.aimed_faults import NODES, Trigger, TriggerHit
-from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Daemon, Exit, Finished, System, SystemNode
+from splitbrain.harness.contracts.abilities import PROBE_PRIORITY
+from splitbrain.harness.contracts.system import KILLED, Daemon, Exit
 from splitbrain.harness.history.faults import Evidence, Status
-from splitbrain.harness.images import roots
 
 # Process faults for simulated programs. The evidence for a fault is the node state that the supervisor reports after
 # the change.
@@ -396,199 +392,6 @@ async def _listens(node: Node) -> bool:
         except TimeoutError:
             continue
     return True
-
-
-# Runs one-off commands on simulated nodes, alongside the nodes' programs.
-
-PREFIX = "command:"
-"""The name prefix that marks a program as a command. The supervisor ignores commands when it reports a node's state."""
-
-LAUNCH_POLLS = 1000
-"""The maximum number of attempts to kill a command, one millisecond apart. A command cannot be killed until it has
-finished launching."""
-
-
-class Commands:
-    """The capability to run commands on simulated nodes. Time limits use virtual time."""
-
-    def __init__(self, control: Control, processes: Processes) -> None:
-        self._control = control
-        self._processes = processes
-        self._numbers = count(1)
-        self._reports = Reports(is_simulated=True)
-        self._outputs_by_url: dict[str, Path] = {}
-
-    def printed_bytes(self, url: str) -> int:
-        try:
-            return self._outputs_by_url[url].lstat().st_size
-        except KeyError, OSError:
-            return 0
-
-    async def execute(self, name: str, command: Command) -> Finished:
-        node = self._processes.nodes[check_nodes(self._processes.nodes, [name])[0]]
-        files = _report_files(node, command) if command.report else None
-        with self._reports.watching(files):
-            finished = await self._execute(node, command)
-            return files.added_to(finished) if files else finished
-
-    async def _execute(self, node: Node, command: Command) -> Finished:
-        number = next(self._numbers)
-        log = command.log if command.log and node_output.is_harmless_name(command.log) else ""
-        program, output = f"{PREFIX}{number}", node.logs / UnfinishedOutput(number, log).file_name
-        description = self._processes.description(node, as_program(command, node.daemons[0]))
-        if node.described.container is None and not description["argv"][0].startswith("/"):
-            return Finished(NOT_FOUND, f"{command.argv[0]}: command not found")
-        description |= {"name": program, "log": str(output), "log_name": command.log and f"{command.log}.log"}
-        description |= {"forwarded": True} if command.is_test and "forwards" in node.settings else {}
-        if url := command.env.get(CALLS_URL, ""):
-            self._outputs_by_url[url] = output
-        try:
-            async with asyncio.timeout(command.timeout_s):
-                finished = await self._run(node.name, description)
-        except TimeoutError:
-            finished = Finished(KILLED, timed_out=True)
-        finally:
-            self._outputs_by_url.pop(url, None)
-            text = node_output.take_output(output, command.log, command.output_bytes)
-        return replace(finished, output=text)
-
-    async def _run(self, node: str, description: dict[str, Any]) -> Finished:
-        with self._control.subscription.following(description["name"]) as changed:
-            # A launch on a paused node would block all other launches.
-            while (state := self._processes.states()[node]) == PAUSED:
-                await _next(changed)
-            if state == STOPPED:
-                raise NodeError(f"{node} is not running")
-            return await self._until_exit(node, description, changed)
-
-    async def _until_exit(self, node: str, description: dict[str, Any], changed: asyncio.Event) -> Finished:
-        kills, program = self._processes.kills(node), description["name"]
-        status = None
-        self._control.ask("start", **description)
-        try:
-            while status is None:
-                await _next(changed)
-                status = self._control.ask("reap", name=program)["status"]
-                if self._processes.kills(node) > kills and status in (None, KILLED):
-                    return Finished(KILLED, killed=True)
-                if status == KILLED and self._processes.states()[node] == STOPPED:  # a container stops with its PID 1
-                    return Finished(KILLED, killed=True)
-            return Finished(status)
-        finally:
-            if status is None:
-                self._kill(program)
-
-    def _kill(self, program: str) -> None:
-        for _ in range(LAUNCH_POLLS):
-            if self._control.ask("reap", name=program, kill=True)["status"] is not None:
-                return
-            time.sleep(0.001)  # the calling task may have been cancelled, so it cannot await
-
-
-def _report_files(node: Node, command: Command) -> ReportFiles:
-    """Raises `NodeError` unless the report is among the node's own files. Parallel runs share all others."""
-    mounts: dict[str, Path] = {str(node.data): node.data}
-    if node.described.container is not None:
-        mounts = roots.disk_of(node.data.parent / "images", node.name)
-    directory = as_program(command, node.daemons[0]).directory or min(mounts, key=len)
-    if files := locate_reports(PurePosixPath(directory, command.report or ""), mounts):
-        return files
-    raise NodeError(f"its report {command.report} is not among the node's own files: write it below {{data}}")
-
-
-async def _next(changed: asyncio.Event) -> None:
-    await changed.wait()
-    changed.clear()
-
-
-# Passes the triggers of faults to the supervisor, and collects their hits.
-
-_TRIGGER_POLL_S, _POLLS_MAX = 0.01, 300
-"""A program that listens accepts a connection within seconds. One that never does shows no end of its start."""
-
-
-class SimulatedTriggers:
-    """The implementation of `harness.contracts.aimed_faults.Triggers`."""
-
-    def __init__(self, control: Control) -> None:
-        self._control = control
-        self._hits: Sequence[TriggerHit] = ()
-        self._known_notices: int | None = None
-
-    def time_ns(self) -> int:
-        return time.monotonic_ns()
-
-    def arm(self, system: System, orders: Mapping[str, Trigger]) -> None:
-        roles = {node.name: node.role or NODES for node in system.nodes}
-        self._ask("arm", roles=roles, orders=[_order(name, trigger) for name, trigger in orders.items()])
-
-    def renew(self, names: Sequence[str]) -> None:
-        self._ask("renew", names=names)
-
-    async def disarm(self, names: Sequence[str]) -> None:
-        self._ask("disarm", names=names)
-
-    def hits(self) -> Sequence[TriggerHit]:
-        if self._known_notices not in (None, self._control.subscription.hit_notices):
-            self._ask("hits")
-        return self._hits
-
-    async def hit_of(self, name: str) -> TriggerHit | None:
-        self._ask("hits")
-        return next((hit for hit in self._hits if hit.order == name), None)
-
-    def holds(self, node: str) -> bool:
-        return any(hit.node == node and hit.is_held for hit in self.hits())
-
-    def resume(self, key: int, *, is_alone: bool = False) -> None:
-        self._ask("resume", key=key, is_alone=is_alone)
-
-    def release(self, key: int) -> None:
-        self._ask("release", key=key)
-
-    def first_points(self, node: SystemNode, sweep: Trigger) -> list[tuple[str, str]]:
-        fields = {"node": node.name, "role": node.role or NODES, "group": sweep.group, "outcomes": sweep.outcomes}
-        return [(point, outcome) for point, outcome in self._control.ask("trigger-first-points", **fields)]
-
-    def repeat_first_start(self, node: str) -> None:
-        self._ask("first-start", node=node)
-
-    async def await_start(self, node: str) -> None:
-        for _ in range(_POLLS_MAX):
-            self._ask("hits")
-            is_running = self._control.ask("state")[node] == "running" and not self.holds(node)
-            if not (is_running and self._control.ask("trigger-starting", node=node)):
-                return
-            await asyncio.sleep(_TRIGGER_POLL_S)
-
-    def _ask(self, command: str, **fields: Any) -> None:
-        self._known_notices = self._control.subscription.hit_notices
-        self._hits = [TriggerHit(**hit) for hit in self._control.ask(f"trigger-{command}", **fields)]
-
-
-def _order(name: str, trigger: Trigger) -> dict[str, Any]:
-    from_ns, until_ns = trigger.period_ns or (None, None)
-    order = {
-        "name": name,
-        "group": trigger.group,
-        "nodes": list(trigger.nodes),
-        "point": trigger.point,
-        "log": trigger.log,
-        "outcomes": trigger.outcomes,
-        "outcome": trigger.outcome,
-        "first": trigger.number,
-        "from_ns": from_ns,
-        "until_ns": until_ns,
-    }
-    if (repetition := trigger.repetition) is None:
-        return order
-    return order | {
-        "interval_ns": round(repetition.interval_s * 1e9),
-        "seed": repetition.seed,
-        "tried": list(repetition.tried),
-        "then": list(trigger.departures),
-        "only": list(repetition.only),
-    }
 
 
 # Asks the programs of a simulated node to exit.
